@@ -236,12 +236,12 @@ export class NodeLink {
     if (this.isDoubtful !== wasDoubtful) this.events.doubtChanged();
   }
 
-  /** A link that takes no more calls cannot ask for a sign of life, so its being suspect says nothing. */
+  /** A link that takes no more calls cannot ask for a sign of life, so it never counts as silent. */
   get #isSilent(): boolean {
     return this.#isSuspect && this.isUp && this.pipeline.refusal === undefined;
   }
 
-  /** The node would refuse them when it wakes. Sent again, they would undo later writes at its successor. */
+  /** Fails the writes in flight. If the node woke and refused them, their retries would undo later writes. */
   #giveUpWrites(): void {
     if (!this.pipeline.waiting(true).some((call) => call.isWrite)) return;
     this.#connection?.abort(`${this.address} has fallen silent, and the cluster goes on without it`);
