@@ -9,6 +9,7 @@ import { Excuses } from '../support/excuses.js';
 import { canPlant } from './bugs.js';
 import { runAll } from './pool.js';
 import { ENUMERATED } from './restarts/orders.js';
+import { RETURN_STATES } from './returns/run.js';
 import { SCENES } from './scenes.js';
 import type { Task, Verdict } from './tasks.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
@@ -21,6 +22,7 @@ npm run simulate -- --fresh N               N seeds that nobody has run yet
 npm run simulate -- --tags ...              seeds whose applications use tags; prints how much was judged
 npm run simulate -- --regions ...           seeds with several regions; prints how much was judged
 npm run simulate -- --restarts ...          orders of stops and starts; the seeds 1 to ${ENUMERATED} enumerate them
+npm run simulate -- --returns ...           only seeds in which nodes return: given up, or with the newest writes
 npm run simulate -- --slow ...              only seeds with slow or demoted nodes
 npm run simulate -- --forwarding ...        only seeds with forwarding and Redis clients: every fifth
 npm run simulate -- --scenes [PART]         the scenes (scenes.ts), all or those with PART in their names
@@ -125,12 +127,13 @@ const { values, positionals } = parseCommandLine(USAGE, {
   tags: { type: 'boolean', default: false },
   regions: { type: 'boolean', default: false },
   restarts: { type: 'boolean', default: false },
+  returns: { type: 'boolean', default: false },
   slow: { type: 'boolean', default: false },
   forwarding: { type: 'boolean', default: false },
   mutants: { type: 'boolean', default: false },
   jobs: { type: 'string', default: String(availableParallelism()) },
 });
-const kind = (['regions', 'tags', 'restarts', 'slow'] as const).find((name) => values[name]) ?? 'usual';
+const kind = (['regions', 'tags', 'restarts', 'returns', 'slow'] as const).find((name) => values[name]) ?? 'usual';
 process.exitCode = (await main()) ? 0 : 1;
 
 async function main(): Promise<boolean> {
@@ -162,7 +165,14 @@ async function main(): Promise<boolean> {
 
   if (hashes.size >= COVERAGE_SEEDS) {
     const usual = [...STATES, ...FORWARDING_STATES, ...CHANNEL_STATES];
-    const states = { usual, tags: STATES, regions: REGION_STATES, restarts: RESTART_STATES, slow: SLOW_STATES }[kind];
+    const states = {
+      usual,
+      tags: STATES,
+      regions: REGION_STATES,
+      restarts: RESTART_STATES,
+      returns: RETURN_STATES,
+      slow: SLOW_STATES,
+    }[kind];
     const missing = states.filter((state) => !reached.has(state)).map((state) => `no seed reached the state: ${state}`);
     const lacks = [...missing, ...(await differencesOf(hashes, jobs))];
     for (const lack of lacks) console.log(lack);

@@ -1,4 +1,5 @@
 /** A process of the simulator. It runs the tasks that main.ts sends it one by one, and answers each. */
+import './world/sleep.js';
 import { run, type Task } from './tasks.js';
 
 process.on('message', async (task: Task) => process.send?.(await run(task)));

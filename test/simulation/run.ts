@@ -382,6 +382,11 @@ async function converges(world: World, workload: Work): Promise<boolean> {
 
 export function whyNotSettled(world: World, workload: Pick<Work, 'open'>): string | undefined {
   if (workload.open > 0) return `${workload.open} calls are open`;
+  return whyNotWhole(world) ?? checkQuotas(world)[0] ?? checkPlacement(world)[0];
+}
+
+/** Undefined if the wanted nodes are the members, and all say that their copies are in sync. */
+export function whyNotWhole(world: World): string | undefined {
   const { members, epoch, next, gone } = world.view;
   if (next !== undefined) return `a change is under way in epoch ${epoch}`;
   if (gone !== undefined) return `${gone.join()} is dead, but still in the list`;
@@ -394,7 +399,7 @@ export function whyNotSettled(world: World, workload: Pick<Work, 'open'>): strin
     if (node.arena.epoch() !== epoch) return `${node.name} is in epoch ${node.arena.epoch()}, not ${epoch}`;
     if (!node.isWhole()) return `${node.name} has slots that are not in sync`;
   }
-  return checkQuotas(world)[0] ?? checkPlacement(world)[0];
+  return undefined;
 }
 
 function judgeExplanations(world: World, { effects, sightings }: ErasureWorkload, convergedAtMs: number): string[] {

@@ -10,6 +10,8 @@ import type { TagCounts } from './check/tag-faults.js';
 import { simulateRegions } from './regions/run.js';
 import { regionsWorldOf } from './regions/worlds.js';
 import { simulateRestarts } from './restarts/run.js';
+import { returnsPlotOf } from './returns/plots.js';
+import { simulateReturns } from './returns/run.js';
 import { type RunResult, simulate } from './run.js';
 import { SCENES } from './scenes.js';
 import { plotOf } from './slow/plots.js';
@@ -21,7 +23,7 @@ import { isSlowSeed, seedWorldOf, tagWorldOf } from './worlds.js';
 export interface SeedTask {
   readonly seed: number;
   readonly notes: number;
-  readonly kind: 'usual' | 'tags' | 'regions' | 'restarts' | 'slow';
+  readonly kind: 'usual' | 'tags' | 'regions' | 'restarts' | 'returns' | 'slow';
 }
 
 export type Task = SeedTask | { readonly scene: string } | { readonly mutation: Mutation };
@@ -58,6 +60,7 @@ export function run(task: Task): Promise<Verdict> {
 
 function simulateSeed(seed: number, kind: SeedTask['kind']): Promise<RunResult> {
   if (kind === 'restarts') return simulateRestarts(seed);
+  if (kind === 'returns') return simulateReturns(returnsPlotOf(seed));
   if (kind === 'regions') return simulateRegions(regionsWorldOf(seed));
   if (kind === 'slow' || (kind === 'usual' && isSlowSeed(seed))) {
     const isUsual = new Random(seed ^ 0xde30).chance(DEMOTIONS_SHARE);

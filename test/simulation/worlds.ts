@@ -275,6 +275,21 @@ const TOUCH_SEEDS = 31;
 const QUOTA_SEEDS = 37;
 const FIRST_QUOTA_SEED = 441;
 
+/** Of so many seeds from FIRST_QUOTA_SEED on, five are those of `--returns`, unless they have forwarding. */
+const RETURN_SEEDS = 41;
+
+export const isReturnSeed = (seed: number): boolean =>
+  seed >= FIRST_QUOTA_SEED && seed % RETURN_SEEDS < 5 && seed % FORWARDING_SEEDS !== 0;
+
+/** Of so many seeds from FIRST_QUOTA_SEED on, four have two nodes, unless their worlds need a certain size. */
+const PAIR_SEEDS = 43;
+
+export function perhapsWithTwoNodes(options: RunOptions): RunOptions {
+  const { seed, world } = options;
+  const isPair = seed >= FIRST_QUOTA_SEED && seed % PAIR_SEEDS < 4 && (world?.nodes ?? world?.rf) === undefined;
+  return isPair ? { ...options, world: { ...world, nodes: 2, rf: 2 } } : options;
+}
+
 /** The world of a seed of `npm run simulate`. */
 export function seedWorldOf(seed: number): RunOptions {
   if (seed >= FIRST_QUOTA_SEED && seed % QUOTA_SEEDS === 0 && seed % FORWARDING_SEEDS !== 0) return quotaWorldOf(seed);

@@ -17,14 +17,15 @@ interface Copy {
   readonly digest: string;
 }
 
-export function checkPlacement(world: World): Complaint[] {
+/** `mayAwaitDrops`: a node may still have the items of slots in which it takes no part. */
+export function checkPlacement(world: World, mayAwaitDrops = false): Complaint[] {
   const nodes = world.nodes
-    .filter(({ isUp }) => isUp)
+    .filter(({ isUp, hasLeft }) => isUp && !hasLeft)
     .map((node) => ({ node, native: node.workers.find(({ isDead }) => !isDead)?.native, states: node.states() }));
   return Array.from({ length: SLOTS }, (_, slot) => {
     const floor = nodes.flatMap(({ native }) => native?.forgotten(slot) ?? []).reduce(higher, NO_FLOOR);
     const held = nodes.flatMap(({ node, native, states }): Copy[] => {
-      const isHeld = states[slot] !== SlotState.NONE || (native?.digest(slot).items ?? 0) > 0;
+      const isHeld = states[slot] !== SlotState.NONE || (!mayAwaitDrops && (native?.digest(slot).items ?? 0) > 0);
       if (!isHeld) return [];
       return [{ name: node.name, state: states[slot] as number, digest: native ? digestOf(native, slot, floor) : '' }];
     });

@@ -261,19 +261,11 @@ class Restarts {
     await this.#wait(LOOK_MS);
   }
 
-  async #callAll<Item, Result>(
+  #callAll<Item, Result>(
     items: readonly Item[],
     call: (henge: Henge, item: Item) => Promise<Result>,
   ): Promise<Ended<Result>[]> {
-    const [client, { schedule }] = [this.#client as SimClient, this.world];
-    let ends: Ended<Result>[] | undefined;
-    const run = async (): Promise<void> => {
-      ends = await Promise.all(items.map((item) => client.call((henge) => call(henge, item), LIVENESS_MS)));
-    };
-    schedule.after(0, () => client.application.enter(() => void run()));
-    await schedule.runUntil(schedule.nowMs + LIVENESS_MS, () => ends !== undefined);
-    if (ends === undefined) throw new Error('a call has no answer');
-    return ends;
+    return (this.#client as SimClient).callAll(items, call);
   }
 
   /** Resolves to whether `isDone` came true in time. */

@@ -92,6 +92,8 @@ export function replaceTimers(schedule: Schedule): () => void {
   const real = Object.fromEntries(NAMES.map((name) => [name, globalThis[name]]));
   const clocks = [performance, Date].map((clock) => ({ clock, now: clock.now }));
   for (const { clock } of clocks) clock.now = () => schedule.nowMs;
+  const { uptime } = process;
+  process.uptime = () => schedule.nowMs / 1_000;
   const clear = (timer: Timer | undefined): void => timer?.close();
   Object.assign(globalThis, {
     setTimeout: (run: Callback, ms?: number, ...values: unknown[]) => new Timer(() => run(...values), ms),
@@ -107,6 +109,7 @@ export function replaceTimers(schedule: Schedule): () => void {
     Object.assign(globalThis, real);
     turns.setImmediate = globalThis.setImmediate;
     for (const { clock, now } of clocks) clock.now = now;
+    process.uptime = uptime;
   };
 }
 

@@ -1,6 +1,7 @@
 /** The settings that a daemon gives its workers, as far as simulated ones need them. */
 import type { TopologyView } from '../../../src/cluster/index.js';
 import type { WorkerBoot } from '../../../src/daemon/ipc/messages.js';
+import { HEALTHY } from '../../../src/status/health.js';
 import type { NativeWorker } from '../../../src/store/index.js';
 import type { Machine, WorldOptions } from './parts.js';
 
@@ -10,7 +11,13 @@ const NOTHING = Buffer.alloc(0);
 
 /** What the answers to clients need to know of a daemon. */
 export const bootOf = ({ identity }: Machine, topology: TopologyView): WorkerBoot =>
-  ({ self: identity, cluster: 'sim', topology, config: { maxValue: VALUE_BYTES_MAX } }) as unknown as WorkerBoot;
+  ({
+    self: identity,
+    cluster: 'sim',
+    topology,
+    health: HEALTHY,
+    config: { maxValue: VALUE_BYTES_MAX },
+  }) as unknown as WorkerBoot;
 
 /** Undefined: the nodes of this world have no Redis port. */
 export function redisPortOf(options: WorldOptions): Parameters<NativeWorker['serveRedis']>[0] | undefined {

@@ -23,6 +23,9 @@ const NO_DEADLINE_MS = 1_000_000;
 /** The client looks at deadlines every 10 ms. */
 const LATE_MS_MAX = 12;
 
+/** The limit for calls that are made together. */
+const TOGETHER_MS_MAX = 30_000;
+
 /** Some writes of markers leave late, so other clients act between the steps of a refill or an invalidation. */
 const HELD_CHANCE = 0.15;
 const HELD_MS_MAX = 40;
@@ -42,8 +45,9 @@ export class SimClient {
     readonly name: string,
     random: Random,
     private readonly deadlineMs: number,
+    addresses: readonly string[] = world.view.members.map(({ address }) => address),
   ) {
-    const { schedule, network, mutations, view } = world;
+    const { schedule, network, mutations } = world;
     const application = new Application(schedule);
     const { forward } = world.options;
     const route = forward === undefined ? undefined : routesOf(world, name, random.fork());
@@ -58,7 +62,7 @@ export class SimClient {
       );
       return this.#fleet;
     };
-    const seeds = forward === undefined ? view.members.map(({ address }) => address) : [BALANCER];
+    const seeds = forward === undefined ? [...addresses] : [BALANCER];
     const options = { seeds, name, deadlineMs: mutations.has('noDeadline') ? NO_DEADLINE_MS : deadlineMs };
     this.application = application;
     world.applications.push(application);
@@ -114,6 +118,22 @@ export class SimClient {
       const lateMs = this.#lateMs(began, msMax);
       if (lateMs > LATE_MS_MAX) this.world.violation(`a call ended ${lateMs.toFixed(1)} ms after its deadline`);
     }
+  }
+
+  /** Makes a call for each item at once, and runs the world until all have ended. */
+  async callAll<Item, Result>(
+    items: readonly Item[],
+    call: (henge: Henge, item: Item) => Promise<Result>,
+  ): Promise<Ended<Result>[]> {
+    const { schedule } = this.world;
+    let ends: Ended<Result>[] | undefined;
+    const run = async (): Promise<void> => {
+      ends = await Promise.all(items.map((item) => this.call((henge) => call(henge, item), TOGETHER_MS_MAX)));
+    };
+    schedule.after(0, () => this.application.enter(() => void run()));
+    await schedule.runUntil(schedule.nowMs + TOGETHER_MS_MAX, () => ends !== undefined);
+    if (ends === undefined) throw new Error('a call has no answer');
+    return ends;
   }
 
   /** Deadlines are real time. One that passes in a pause has a grace period of half the pause, or the time it lost. */

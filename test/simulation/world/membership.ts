@@ -50,7 +50,7 @@ export class Membership {
 
   /** Replaces a dead machine by a new node with its own name. */
   replace({ member }: SimNode): void {
-    this.#enlist(this.world.addNode(member.zone, member.weight));
+    this.enlist(this.world.addNode(member.zone, member.weight));
   }
 
   drain({ name }: SimNode): void {
@@ -98,19 +98,20 @@ export class Membership {
     node.hasLeft = false;
     this.world.sometimes(back !== undefined, 'a member that had left is back');
     this.#amendments.delete(node.name);
-    this.#enlist(node);
+    this.enlist(node);
     if (!this.random.chance(0.2)) return;
     this.#soon(() => {
       if (this.#isMember(node.name, true)) this.#amend(node.name, { wanted: 'drain' });
     });
   }
 
-  #enlist(node: SimNode): void {
+  /** Asks for the node's membership, and starts it if it is down. */
+  enlist(node: SimNode): void {
     const key = memberKey(node.name);
     const found = this.world.registry.peek(key);
     // A starting node waits until the registry has a topology.
     if (this.world.registry.peek('topology') === undefined) {
-      this.#again(() => this.#enlist(node));
+      this.#again(() => this.enlist(node));
       return;
     }
     const known = found?.value as MemberRecord | undefined;
@@ -120,7 +121,7 @@ export class Membership {
     const value = { ...place, wanted: 'in', incarnation, counter: (known?.counter ?? 0) + 1 };
     this.world.registry.put(node.name, { key, value, revision: found?.revision ?? 0 }, (outcome) => {
       if (outcome.kind === 'put' && !node.isUp) node.start();
-      else if (outcome.kind !== 'put') this.#again(() => this.#enlist(node));
+      else if (outcome.kind !== 'put') this.#again(() => this.enlist(node));
     });
   }
 

@@ -395,8 +395,8 @@ export class SimNode implements Machine {
       isClockManual: true,
       seed: (BigInt(this.world.seed) << 20n) | BigInt(this.member.number << 10) | BigInt(this.#incarnations),
     });
-    const { region } = this.world.options;
-    if (region !== undefined) arena.limitProtected(region.protectedBytes);
+    const { region, protectedBytes = region?.protectedBytes } = this.world.options;
+    if (protectedBytes !== undefined) arena.limitProtected(protectedBytes);
     return arena;
   }
 }

@@ -47,6 +47,8 @@ export interface Tickets {
 export interface RedisRun {
   readonly isCalm: boolean;
   readonly tickets: Tickets;
+  /** The node of the first connection; by default the load balancer picks one. */
+  readonly entry?: SimNode;
   /** Gets the messages of channels. */
   readonly pushed?: (words: readonly Reply[]) => void;
   /** The node has ended the connection. `isPlanned`: it was stopping. */
@@ -66,7 +68,7 @@ export class RedisClient {
     private readonly run: RedisRun,
   ) {
     this.#connection = new RedisConnection(random);
-    this.#connect();
+    this.#connect(run.entry);
   }
 
   get isConnected(): boolean {

@@ -414,7 +414,11 @@ export class World implements SimWorld {
   /** `replaced` is older than the newest topology if the registry has lost that one. */
   #checkTables(topology: TopologyRecord, replaced: TopologyRecord): void {
     const { rf = this.options.rf } = topology.current;
-    const ofLeaders = this.swaps.wereForgotten ? [] : checkLeadersStay(replaced, topology, rf);
+    // A successor leads all slots at once.
+    const isSuccession = topology.current.base.every(({ name }) =>
+      participantsOf(replaced.current).every((member) => member.name !== name),
+    );
+    const ofLeaders = this.swaps.wereForgotten || isSuccession ? [] : checkLeadersStay(replaced, topology, rf);
     for (const complaint of [...checkSwap(topology, rf), ...ofLeaders]) this.violation(complaint);
   }
 
