@@ -71,7 +71,7 @@ export const TIERS = {
   },
   core: {
     'last-release': {
-      files: SLOW_FILES.filter(having(/(?<!PLAIN_|EARLY_)RELEASES\b/)),
+      files: SLOW_FILES.filter(having(/(?<!PLAIN_|EARLY_|PRE_QUOTA_)RELEASES\b/)),
       isSlow: true,
       title: JSON.parse(read('test/releases.json')).at(-1).commit,
       programs: ['servers'],

@@ -12,7 +12,7 @@ import { TestCluster } from '../support/cluster.js';
 import { HOUR_MS, KINDS, lastChunkOf, type State, type Subject } from '../support/key-model/kinds.js';
 import { METHODS, type Method, outcomeOf } from '../support/key-model/methods.js';
 import { MIB, noise } from '../support/large.js';
-import { RELEASES, TODAY } from '../support/releases/builds.js';
+import { PRE_QUOTA_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { seededRandom } from '../support/seeded-random.js';
 
@@ -216,7 +216,9 @@ test.for(REMAINS)('the command finds no value in a key that is: %s', SLOW, async
   }
 });
 
-test.for(RELEASES.slice(-1))('methods agree on a node of $name, which describes no item', SLOW, async (release) => {
+const WITHOUT_DESCRIPTIONS = PRE_QUOTA_RELEASES.slice(-1);
+
+test.for(WITHOUT_DESCRIPTIONS)('methods agree on a node of $name, which describes no item', SLOW, async (release) => {
   await using old = await MixedCluster.start(release, 'a', { hasUsers: false });
   await using client = await old.connect(TODAY, WRITER);
   const names = Object.keys(METHODS).filter((name) => !/^scan$|^delete|ifVersion|keepTtl/.test(name));

@@ -10,7 +10,7 @@ import { openRegistry } from '../../src/daemon/registry/index.js';
 import { readUsage } from '../../src/usage/gather.js';
 import { Random } from '../simulation/world/random.js';
 import { TestCluster } from '../support/cluster.js';
-import { describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
+import { describeBuilds, PRE_QUOTA_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster, REGISTRY_KINDS } from '../support/releases/mixed-cluster.js';
 
 const LONG = { timeout: 240_000 };
@@ -244,7 +244,7 @@ describe('quotas', LONG, () => {
   });
 });
 
-describeBuilds(RELEASES, 'quotas in a cluster with a node of', (release) => {
+describeBuilds(PRE_QUOTA_RELEASES, 'quotas in a cluster with a node of', (release) => {
   test.for(REGISTRY_KINDS)('name it, and reach it with its upgrade (%s)', LONG, async (registry) => {
     await using cluster = await MixedCluster.start(release, 'a', { registry });
     const set = () => cluster.command(TODAY, 'quota', 'set', 'shop:', '--min=4mb');

@@ -1,8 +1,15 @@
-/** Clients of releases work through a demotion, and nodes of releases prevent one. */
+/** Clients and nodes of releases work through a demotion, except that nodes up to 0.3.0 prevent one. */
 // @module-tag slow
 import { expect, test } from 'vitest';
 import { expectUnharmed, jsonOf } from '../support/demotion.js';
-import { describeBuilds, FIRST_RELEASE, RELEASES, TODAY } from '../support/releases/builds.js';
+import {
+  describeBuilds,
+  FIRST_RELEASE,
+  PRE_QUOTA_RELEASES,
+  QUOTA_RELEASES,
+  RELEASES,
+  TODAY,
+} from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 
 const LONG = { timeout: 240_000 };
@@ -27,7 +34,28 @@ describeBuilds([...(FIRST_RELEASE ? [FIRST_RELEASE] : []), ...RELEASES], 'a clie
   });
 });
 
-describeBuilds(RELEASES.slice(-1), 'a cluster of', (release) => {
+describeBuilds(QUOTA_RELEASES, 'beside nodes of', (release) => {
+  test('an old and a new node are each demoted and promoted', LONG, async () => {
+    const config = { leaseTtl: '20s', demoteSlowNodes: 'false' };
+    await using cluster = await MixedCluster.start(release, 'ab', { hasUsers: false, config });
+    await cluster.startNode(TODAY, 'c');
+    await cluster.settles();
+    await using client = await cluster.connect(TODAY);
+    await Promise.all(KEYS.map((key) => client.set(key, key, { ack: 'all' })));
+    await expectUnharmed([client], async (writesGoOn) => {
+      for (const name of 'bc') {
+        for (const kind of ['demote', 'promote']) {
+          const status = await jsonOf(cluster.command(TODAY, kind, name, '--json'));
+          expect(status).toMatchObject({ isBypassed: kind === 'demote' });
+          await writesGoOn();
+          expect(await client.getMany(KEYS, { read: 'quorum' })).toEqual(KEYS);
+        }
+      }
+    });
+  });
+});
+
+describeBuilds(PRE_QUOTA_RELEASES.slice(-1), 'a cluster of', (release) => {
   test('demotes nobody and says why, until its last node is upgraded', LONG, async () => {
     await using cluster = await MixedCluster.start(release, 'abc');
     const demote = () => cluster.command(TODAY, 'demote', 'c', '--json');

@@ -1,15 +1,19 @@
 /** Today's nodes open everything that a release has stored: arenas, registries, users and configuration. */
 // @module-tag slow
-import { writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { henge } from '../../rig/command.js';
 import { scratch } from '../../rig/folders.js';
 import type { Henge } from '../../src/client/index.js';
+import { SLOTS } from '../../src/ring/index.js';
+import { readUsage } from '../../src/usage/gather.js';
+import { jsonOf } from '../support/demotion.js';
 import {
   type Build,
   LATER_RELEASES,
   PLAIN_RELEASES,
+  QUOTA_RELEASES,
   RELEASES,
   SCRIPTING_RELEASES,
   TODAY,
@@ -66,6 +70,11 @@ scripts: true
 scriptTimeout: 7ms
 trustLocal: none
 slowThreshold: 20ms
+`;
+
+const QUOTA_CONFIG = `
+quotaFile: /etc/henge/quotas.yaml
+demoteSlowNodes: false
 `;
 
 async function keysOf(client: Henge): Promise<string[]> {
@@ -159,9 +168,51 @@ describe.for(RELEASES)('what $name stored', (release) => {
     };
     const ofRegions = LATER_RELEASES.includes(release) ? 'regionLog: 2mb\n' : '';
     const ofScripts = SCRIPTING_RELEASES.includes(release) ? SCRIPTING_CONFIG : '';
-    writeFileSync(file, PLAIN_RELEASES.includes(release) ? CONFIG : CONFIG + LATER_CONFIG + ofRegions + ofScripts);
+    const ofQuotas = QUOTA_RELEASES.includes(release) ? QUOTA_CONFIG : '';
+    const later = PLAIN_RELEASES.includes(release) ? '' : LATER_CONFIG + ofRegions + ofScripts + ofQuotas;
+    writeFileSync(file, CONFIG + later);
     const released = await settingsOf(release);
     expect(released.filter((line) => line.endsWith('# default'))).toEqual([]);
     expect(await settingsOf(TODAY)).toEqual(expect.arrayContaining(released));
   });
+});
+
+describe.for(QUOTA_RELEASES)('an upgrade from $name and a rollback', (release) => {
+  test.for(REGISTRY_KINDS)(
+    'keep the only copy of each item, the quotas and the losses (%s)',
+    SLOW,
+    async (registry) => {
+      await using cluster = await MixedCluster.start(release, 'a', { registry, config: { rf: 1 } });
+      const json = (build: Build, line: string) => jsonOf(cluster.command(build, ...line.split(' '), '--json'));
+      await cluster.stopNode('a');
+      rmSync(cluster.path('a.arena'));
+      await cluster.startNode(release, 'a');
+      await cluster.settles();
+      const incident = { slots: SLOTS, nodes: ['a'], isAcknowledged: false };
+      await expect.poll(() => json(release, 'losses')).toMatchObject({ incidents: [incident] });
+      await json(release, 'quota set stock --min=10%');
+      await json(release, 'quota set crawl: --max=4mb');
+      await using client = await cluster.connect(release);
+      const stock = await Stock.write(client);
+
+      async function switchBuild(from: Build, to: Build, prefixes: readonly string[]): Promise<void> {
+        const records = () => Promise.all([cluster.record('quotas'), cluster.record('losses')]);
+        const [stored, losses] = [await records(), await json(from, 'losses')];
+        await cluster.restart(to, 'a');
+        await stock.expectWhole(client);
+        expect(await records()).toEqual(stored);
+        expect(await json(to, 'losses')).toMatchObject(losses as object);
+        const quotas = prefixes.map((prefix) => ({ prefix }));
+        expect(await json(to, 'quota list')).toMatchObject({ quotas, olderNodes: [] });
+        await using today = await cluster.connect(TODAY);
+        expect((await readUsage(today, { nodes: ['a'] })).quotas, 'in the store').toMatchObject(quotas);
+      }
+
+      await switchBuild(release, TODAY, ['crawl:', 'stock']);
+      await stock.change(client, 0);
+      await json(TODAY, 'quota set shop: --min=1mb');
+      expect(await json(TODAY, 'losses --acknowledge')).toMatchObject({ incidents: [{ isAcknowledged: true }] });
+      await switchBuild(TODAY, release, ['crawl:', 'shop:', 'stock']);
+    },
+  );
 });

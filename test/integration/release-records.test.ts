@@ -9,13 +9,21 @@ import { Redis } from 'ioredis';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { ROOT } from '../../rig/paths.js';
 import type { HengeSessionStore } from '../../src/adapters/session/index.js';
-import { type Build, PLAIN_RELEASES, RELEASES, SCRIPTING_RELEASES, TODAY } from '../support/releases/builds.js';
+import {
+  type Build,
+  PLAIN_RELEASES,
+  QUOTA_RELEASES,
+  RELEASES,
+  SCRIPTING_RELEASES,
+  TODAY,
+} from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { noise } from '../support/releases/stock.js';
 
 const LARGE = noise('large', 3 * 2 ** 20);
 const HASH = { name: 'größer', count: '7', empty: '' };
 const RANKING = ['last', '-inf', 'größer', '1.5', 'first', '7'];
+const MEMBERS = Array.from({ length: 8_192 }, (_, at) => `m${at}`);
 const SESSION = { user: 'ada', cookie: { originalMaxAge: 3_600_000, httpOnly: true, secure: true, path: '/' } };
 
 const adapterOf = ({ main }: Build, name: string): string => join(main, '../../../dist-client', `${name}.cjs`);
@@ -62,6 +70,9 @@ describe.for(RELEASES.filter((one) => !PLAIN_RELEASES.includes(one)))('what the 
           .exec(),
       );
     }
+    if (QUOTA_RELEASES.includes(release)) {
+      await withRedis((redis) => redis.zadd('full', ...MEMBERS.flatMap((member, at) => [at, member])));
+    }
     await withSessions(release, async (store) => {
       for (const id of ['active', 'ended']) await store.set(id, SESSION);
       await store.destroy('ended');
@@ -104,6 +115,11 @@ describe.for(RELEASES.filter((one) => !PLAIN_RELEASES.includes(one)))('what the 
         expect(await redis.zincrby('ranking', 1, 'first')).toBe('8');
         expect(await redis.ttl('ranking')).toBeGreaterThan(3_000);
       }));
+  }
+
+  if (QUOTA_RELEASES.includes(release)) {
+    test('a sorted set of the largest size has all its members', () =>
+      withRedis(async (redis) => expect(await redis.zrange('full', '0', '-1')).toEqual(MEMBERS)));
   }
 
   test('users stay logged in, and logged out', () =>

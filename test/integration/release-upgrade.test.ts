@@ -3,8 +3,8 @@
 import { rm } from 'node:fs/promises';
 import { Redis } from 'ioredis';
 import { describe, expect, test } from 'vitest';
-import { RELEASES, TODAY } from '../support/releases/builds.js';
-import { MixedCluster, REGISTRY_KINDS } from '../support/releases/mixed-cluster.js';
+import { type Build, QUOTA_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
+import { MixedCluster, REGISTRY_KINDS, type RegistryKind } from '../support/releases/mixed-cluster.js';
 import { Stock } from '../support/releases/stock.js';
 import { SteadyLoad } from '../support/steady-load.js';
 
@@ -27,43 +27,55 @@ async function meanwhile(check: () => Promise<void>, work: () => Promise<void>):
   }
 }
 
+/** Restarts three nodes of one build into another, while clients of both builds read and write. */
+async function expectRollingRestart(from: Build, to: Build, registry: RegistryKind): Promise<void> {
+  const release = from === TODAY ? to : from;
+  await using cluster = await MixedCluster.start(from, 'abc', { registry });
+  await using oldClient = await cluster.connect(release);
+  await using newClient = await cluster.connect(TODAY);
+  const stock = await Stock.write(oldClient);
+  const loads = [new SteadyLoad(oldClient, keysOf('old'), 'quorum'), new SteadyLoad(newClient, keysOf('new'), 'one')];
+  const read = async () => {
+    for (const client of [oldClient, newClient]) await stock.expectSample(client);
+  };
+
+  // Restarted nodes with a Redis port want forwarding connections, which the oldest releases do not have.
+  if (registry === 'folder') cluster.configure({ redis: '127.0.0.1:0' });
+  try {
+    for (const [round, name] of [...'abc'].entries()) {
+      await meanwhile(read, () => cluster.stopNode(name));
+      await stock.change(oldClient, round);
+      await meanwhile(read, async () => {
+        expect(await cluster.startNode(to, name)).toBe('warm');
+        await cluster.settles();
+        await Promise.all(loads.map((load) => load.goesOn(KEYS)));
+      });
+    }
+  } finally {
+    await Promise.all(loads.map((load) => load.stop()));
+  }
+
+  for (const load of loads) {
+    expect([load.failures, load.lastFailure]).toEqual([0, undefined]);
+    expect(await load.lost()).toEqual([]);
+  }
+  await stock.expectWhole(oldClient);
+  if (registry !== 'folder') return;
+  await Promise.all(keysOf('shared').map((key) => oldClient.set(key, key)));
+  const redis = new Redis(cluster.redisUrl('a'));
+  expect(await redis.mget(keysOf('shared')).finally(() => redis.disconnect())).toEqual(keysOf('shared'));
+}
+
+describe.for(QUOTA_RELEASES)('a rollback to $name', (release) => {
+  test('goes node by node under load, keeps the arenas, and no call fails', SLOW, () =>
+    expectRollingRestart(TODAY, release, 'folder'),
+  );
+});
+
 describe.for(RELEASES)('a cluster of $name', (release) => {
-  test.for(REGISTRY_KINDS)('upgrades node by node under load, and no call fails (%s)', SLOW, async (registry) => {
-    await using cluster = await MixedCluster.start(release, 'abc', { registry });
-    await using oldClient = await cluster.connect(release);
-    await using newClient = await cluster.connect(TODAY);
-    const stock = await Stock.write(oldClient);
-    const loads = [new SteadyLoad(oldClient, keysOf('old'), 'quorum'), new SteadyLoad(newClient, keysOf('new'), 'one')];
-    const read = async () => {
-      for (const client of [oldClient, newClient]) await stock.expectSample(client);
-    };
-
-    // Upgraded nodes with a Redis port want forwarding connections, which old nodes do not have.
-    if (registry === 'folder') cluster.configure({ redis: '127.0.0.1:0' });
-    try {
-      for (const [round, name] of [...'abc'].entries()) {
-        await meanwhile(read, () => cluster.stopNode(name));
-        await stock.change(oldClient, round);
-        await meanwhile(read, async () => {
-          expect(await cluster.startNode(TODAY, name)).toBe('warm');
-          await cluster.settles();
-          await Promise.all(loads.map((load) => load.goesOn(KEYS)));
-        });
-      }
-    } finally {
-      await Promise.all(loads.map((load) => load.stop()));
-    }
-
-    for (const load of loads) {
-      expect([load.failures, load.lastFailure]).toEqual([0, undefined]);
-      expect(await load.lost()).toEqual([]);
-    }
-    await stock.expectWhole(oldClient);
-    if (registry !== 'folder') return;
-    await Promise.all(keysOf('shared').map((key) => oldClient.set(key, key)));
-    const redis = new Redis(cluster.redisUrl('a'));
-    expect(await redis.mget(keysOf('shared')).finally(() => redis.disconnect())).toEqual(keysOf('shared'));
-  });
+  test.for(REGISTRY_KINDS)('upgrades node by node under load, and no call fails (%s)', SLOW, (registry) =>
+    expectRollingRestart(release, TODAY, registry),
+  );
 
   test("gets a node back with a new arena, which today's node fills", SLOW, async () => {
     await using cluster = await MixedCluster.start(TODAY, 'ab');

@@ -7,7 +7,14 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { HengeSessionStore } from '../../src/adapters/session/index.js';
 import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { EARLY_RELEASES, LATER_RELEASES, PLAIN_RELEASES, RELEASES, TODAY } from '../support/releases/builds.js';
+import {
+  EARLY_RELEASES,
+  LATER_RELEASES,
+  PLAIN_RELEASES,
+  QUOTA_RELEASES,
+  RELEASES,
+  TODAY,
+} from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { expressApp, FRAMEWORKS, HOUR_MS } from '../support/session-apps.js';
 import { Visitor } from '../support/web.js';
@@ -52,14 +59,15 @@ it.for(LATER_RELEASES)('renews sessions beside a node of $name, directly and thr
   for (const [way, options] of Object.entries({ direct: {}, old: through('a'), new: through('b') })) {
     await using henge = await cluster.connect(TODAY, options);
     const ids = Array.from({ length: 20 }, (_, n) => `${way}${n}`);
-    // A store that has met an older node tries no further touch for some time.
+    // A store that has met a node of 0.3.0 or older tries no further touch for some time.
     for (const id of ids) await renew(new HengeSessionStore(henge, PATIENT), id);
 
     const store = new HengeSessionStore(henge, PATIENT);
     for (const id of ids) expect(hoursLeft(await store.get(id))).toBeCloseTo(1, 1);
     const texts = await henge.getMany<string>(ids.map((id) => `session:${id}`));
     const areWritten = new Set(texts.map((text) => hoursLeft(JSON.parse(String(text))) > 0.75));
-    expect(areWritten, way).toEqual(new Set(way === 'old' ? [true] : [true, false]));
+    const besideOlder = way === 'old' ? [true] : [true, false];
+    expect(areWritten, way).toEqual(new Set(QUOTA_RELEASES.includes(release) ? [false] : besideOlder));
   }
   await using admin = await cluster.connect(TODAY);
   expect(await admin.stats('a')).toMatchObject({ protocolErrors: 0 });

@@ -69,6 +69,10 @@ export const EARLY_RELEASES = RELEASES.filter(({ name }) => name === '82fccb06' 
 export const LATER_RELEASES = RELEASES.filter((release) => !EARLY_RELEASES.includes(release));
 /** Those from version 0.3.0 on, which also have sorted sets, scripts, `henge usage` and `henge explain`. */
 export const SCRIPTING_RELEASES = LATER_RELEASES.filter(({ name }) => name !== '1d6234fb');
+/** Those from version 0.4.0 on, which also have quotas, the record of losses, demotion and large sorted sets. */
+export const QUOTA_RELEASES = SCRIPTING_RELEASES.filter(({ name }) => name !== '8d4fefe9');
+/** Those up to version 0.3.0, which lack all of that. */
+export const PRE_QUOTA_RELEASES = RELEASES.filter((release) => !QUOTA_RELEASES.includes(release));
 /** Undefined if this clone's history lacks it. */
 export const FIRST_RELEASE = ALL_RELEASES.find(({ name }) => name === 'ddd0d02');
 

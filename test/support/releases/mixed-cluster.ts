@@ -10,6 +10,7 @@ import { type Finished, henge } from '../../../rig/command.js';
 import { Etcd } from '../../../rig/etcd.js';
 import type { Node } from '../../../rig/node.js';
 import type { ConnectOptions, Henge } from '../../../src/client/index.js';
+import type { RecordKey } from '../../../src/cluster/index.js';
 import { isEtcdInstalled } from '../etcd.js';
 import { type Build, TODAY } from './builds.js';
 
@@ -76,6 +77,10 @@ export class MixedCluster implements AsyncDisposable {
 
   node(name: string): Node {
     return this.#cluster.node(name);
+  }
+
+  record(key: RecordKey): Promise<unknown> {
+    return this.#cluster.record(key);
   }
 
   /** `words` are further arguments of `henge user add`. */
