@@ -66,9 +66,7 @@ napi_value resumeSlots(const Call& call, ArenaBox& box) {
 }
 
 napi_value install(const Call& call, ArenaBox& box) {
-  Installation installation;
-  if (!readInstallation(call.env(), call.argument(0), box.memory()->view(), &installation)) return nullptr;
-  return makeValue(call.env(), henge::install(*box.memory(), installation));
+  return installEpoch(call.env(), call.argument(0), box.memory()->view(), 0);
 }
 
 napi_value stats(const Call& call, ArenaBox& box) {

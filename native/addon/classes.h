@@ -19,9 +19,8 @@ void defineDescriptors(napi_env env, napi_value exports);
 // A new worker as a JavaScript object; nullptr after it has thrown.
 napi_value makeWorker(napi_env env, const std::shared_ptr<Memory>& memory);
 
-// Reads an Installation. Its arrays belong to JavaScript, and are valid until the call returns. False after it has
-// thrown.
-bool readInstallation(napi_env env, napi_value value, const View& view, Installation* installation);
+// An arena's and a worker's install(), for the process at this place. nullptr after it has thrown.
+napi_value installEpoch(napi_env env, napi_value installation, View& view, uint32_t place);
 
 // An arena's setQuotas() and quotas().
 napi_value setQuotas(napi_env env, napi_value list, const View& view);

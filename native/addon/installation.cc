@@ -1,6 +1,7 @@
-// Reads and checks an epoch that JavaScript wants to install.
+// Reads, checks and installs an epoch from JavaScript.
 #include <algorithm>
 
+#include "../replication/installer.h"
 #include "call.h"
 #include "classes.h"
 
@@ -23,8 +24,7 @@ bool readEntries(napi_env env, const Fields& fields, const char* name, napi_type
   return false;
 }
 
-}  // namespace
-
+// The arrays belong to JavaScript, and are valid until the call returns. False after it has thrown.
 bool readInstallation(napi_env env, napi_value value, const View& view, Installation* installation) {
   const Fields fields(env, value);
   const uint32_t slots = view.slotCount();
@@ -50,6 +50,18 @@ bool readInstallation(napi_env env, napi_value value, const View& view, Installa
   if (std::max(installation->rf, installation->settledRf) * ROW_ENTRIES_A_COPY <= view.rowEntries) return true;
   napi_throw_range_error(env, nullptr, "The arena was made for fewer copies of everything");
   return false;
+}
+
+}  // namespace
+
+napi_value installEpoch(napi_env env, napi_value value, View& view, uint32_t place) {
+  Installation installation;
+  if (!readInstallation(env, value, view, &installation)) return nullptr;
+  Installer installer(view, place);
+  napi_value nothing = nullptr;
+  napi_get_undefined(env, &nothing);
+  if (!installer.install(installation)) return nothing;
+  return makeRecord(env, "droppedItems, keptItems", installer.forfeit().droppedItems, installer.forfeit().keptItems);
 }
 
 }  // namespace henge

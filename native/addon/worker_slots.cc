@@ -96,12 +96,10 @@ napi_value itemCounts(const Call& call, WorkerBox& box) {
 }
 
 napi_value install(const Call& call, WorkerBox& box) {
-  Installation installation;
-  if (!readInstallation(call.env(), call.argument(0), box.memory().view(), &installation)) return nullptr;
-  const bool isInstalled = box.copies().slots.install(installation);
+  napi_value installed = installEpoch(call.env(), call.argument(0), box.memory().view(), box.worker().store().place());
   // Frames of other nodes may have waited for this epoch.
   box.wake();
-  return makeValue(call.env(), isInstalled);
+  return installed;
 }
 
 // Returns the caller's own buffer from an earlier call if nothing has changed since, which is usual.
@@ -158,6 +156,7 @@ std::vector<Method> slotMethods() {
       {"yield", locked<copies<&Copies::handOver, &HandOver::yield>>},
       {"clearFlags", locked<copies<&Copies::slots, &SlotStates::clearFlags>>},
       {"drop", locked<wholeSlots<&WholeSlots::drop>>},
+      {"leftOvers", locked<wholeSlots<&WholeSlots::leftOvers>>},
       {"dropHidden", locked<wholeSlots<&WholeSlots::dropHidden>>},
       {"coverage", locked<copies<&Copies::slots, &SlotStates::coverage>>},
       {"hide", locked<copies<&Copies::slots, &SlotStates::hide>>},

@@ -141,6 +141,35 @@ bool isEmpty(const View& view) {
   return std::none_of(view.segments, view.segments + view.geometry.segments, hasEntries);
 }
 
+// Whether no installation has ever reached the last slot. The header does not tell: a migration sets its epoch.
+bool hasNoRows(const View& view) {
+  const auto last = static_cast<uint16_t>(view.slotCount() - 1);
+  return view.slots[last].epoch == 0 && view.row(last).length == 0;
+}
+
+bool keepsOneCopy(const View& view, const Installation& installation) {
+  return hasOneCopy(view) && installation.rf == 1 && installation.settledRf <= 1;
+}
+
+bool isReceiverIn(const Row& row) {
+  const int rank = row.rankOf(THIS_NODE);
+  return rank >= 0 && roleOf(row.entries[rank].role) == RowRole::RECEIVER;
+}
+
+// Whether no other node can have the slot's history. A returning member may have had a stand-in.
+bool isAloneIn(const Row& row) {
+  return row.length == 1 && row.entries[0].peer == THIS_NODE && roleOf(row.entries[0].role) != RowRole::RETURNING &&
+         roleOf(row.entries[0].role) != RowRole::AWAY;
+}
+
+std::string withoutSlots(const View& view, std::string_view slots, std::string_view others) {
+  std::string rest = noSlots(view);
+  for (uint32_t slot = 0; slot < view.slotCount(); slot++) {
+    if (hasSlot(slots, slot) && !hasSlot(others, slot)) addSlot(&rest, slot);
+  }
+  return rest;
+}
+
 // The epoch is stored first: a reader of the new factor then knows that it is not for slots of older epochs.
 void installFactor(Header* header, const Installation& installation) {
   if (header->rf.load() == installation.rf && header->settledRf.load() == installation.settledRf) return;
@@ -188,10 +217,17 @@ bool Installer::install(const Installation& installation) {
   Header* header = view_.header;
   if (header->epoch.load(std::memory_order_acquire) >= installation.epoch) return false;
   uint64_t clock = 0;
-  // A migrated arena has no epoch either, but it has the items of its predecessor.
-  isMigrated_ = header->epoch.load() == 0 && !isEmpty(view_);
+  // A migrated arena has no rows either, but it has the items of its predecessor.
+  const bool isFirst = hasNoRows(view_);
+  isMigrated_ = isFirst && !isEmpty(view_);
   isReplacement_ = header->epoch.load() == 0 && !installation.isFounding && !isMigrated_;
   enlist(installation);
+  const Standing before = installedStanding(view_);
+  const Standing after = standingIn(installation, view_.nodeNumber);
+  isLeaving_ = after == Standing::OUTSIDE && (before != Standing::OUTSIDE || isMigrated_);
+  const bool isGivenUp = isLeaving_ && (isMigrated_ || isCountedOn(view_));
+  mayKeep_ = (isGivenUp || !isLeaving_) && keepsOneCopy(view_, installation);
+  if (after != Standing::OUTSIDE && !isFirst) admit(installation, before, after);
   installFactor(header, installation);
   for (uint32_t i = 0; i < view_.geometry.segments; i++) {
     const Hold hold(locker_, &view_.segments[i]);
@@ -208,8 +244,103 @@ bool Installer::install(const Installation& installation) {
   }
   header->epochClockMs.store(clock >> 16);
   reviewPeers();
+  if (isGivenUp) noteForfeit(allSlots(view_), LeftOvers(view_, locker_).kept());
   header->epoch.store(installation.epoch, std::memory_order_release);
   return true;
+}
+
+void Installer::admit(const Installation& installation, Standing before, Standing after) {
+  if (before == Standing::OUTSIDE) return enter(installation, LeftOvers(view_, locker_).kept());
+  if (before == Standing::RECEIVER) return reviewReceived(installation);
+  if (after == Standing::MEMBER) return;
+  retire(installation.epoch);
+  enter(installation, allSlots(view_));
+}
+
+// Leaves `completeIn` only on a copy that the node may keep: one that it led with all writes, and did not give away.
+void Installer::noteLeaving(uint16_t slot, const SlotMoment& before) const {
+  const bool isInDoubt = (before.flags & SlotFlag::POSSIBLE_LOSS) != 0;
+  if (mayKeep_ && before.state != SlotState::REPLICA && !isGiven(before) && !isInDoubt) return;
+  if (SlotCoverage* coverage = Coverage(view_).find(slot)) coverage->completeIn = 0;
+}
+
+// Takes a node that has slept through its removal out of all rows, so that it serves nothing while it is emptied.
+void Installer::retire(uint32_t epoch) {
+  changeSlots(view_, locker_, allSlots(view_), [&](uint16_t slot) {
+    const SlotMoment before = momentOf(view_, slot);
+    cover(view_, slot, before);
+    noteLeaving(slot, before);
+    if (SlotCoverage* coverage = Coverage(view_).find(slot)) coverage->keptSince = epoch;
+    setState(view_, slot, SlotMoment{SlotState::NONE, 0, std::max(before.epoch, 1U), 0, 0});
+    view_.setRow(slot, Row{});
+  });
+}
+
+// Empties a node that is in no row. No row names it before this has ended, so after a death the next installer repeats
+// it. `held`: the slots whose items have not been reported as dropped.
+void Installer::enter(const Installation& installation, std::string_view held) {
+  LeftOvers leftOvers(view_, locker_);
+  const std::string complete = leftOvers.kept();
+  std::string kept = noSlots(view_);
+  for (uint32_t slot = 0; slot < view_.slotCount() && mayKeep_; slot++) {
+    const Row row = rowOf(installation, static_cast<uint16_t>(slot));
+    const bool hasLeader = leaderOf(view_, row) != 0 && row.entries[0].peer != THIS_NODE;
+    if (hasSlot(complete, slot) && hasLeader && isReceiverIn(row)) addSlot(&kept, slot);
+  }
+  noteForfeit(held, kept);
+  // The kept items were reported when the node left.
+  if (forfeit_.droppedItems == 0 && held == complete) forfeit_ = {};
+  leftOvers.remove(withoutSlots(view_, allSlots(view_), kept), installation.epoch);
+  changeSlots(view_, locker_, allSlots(view_), [&](uint16_t slot) {
+    changeFlags(view_, slot, UINT8_MAX, 0);
+    view_.row(slot).heldUntilMs = 0;
+    if (SlotCoverage* coverage = Coverage(view_).find(slot)) coverage->keptSince = installation.epoch;
+    if (isAloneIn(rowOf(installation, slot))) Coverage(view_).raiseFloor(slot, installation.epoch);
+  });
+  forgetPeers();
+}
+
+void Installer::forgetPeers() {
+  for (uint32_t peer = 0; peer < PEERS_MAX; peer++) {
+    if (view_.peers[peer].node.load() == 0) continue;
+    view_.peers[peer].watermark.store(0);
+    view_.peers[peer].provenEpoch.store(0);
+    for (uint32_t i = 0; i < view_.geometry.segments; i++) {
+      const Hold hold(locker_, &view_.segments[i]);
+      *view_.peerSlotsOf(i, peer) = PeerSlots{};
+    }
+  }
+}
+
+// A joining node may lose a slot's leader before it has all of the slot. A copy that it kept then misses deletes for
+// good, and so does a slot that is left to this node alone.
+void Installer::reviewReceived(const Installation& installation) {
+  std::string unproven = noSlots(view_);
+  std::string orphaned = noSlots(view_);
+  changeSlots(view_, locker_, allSlots(view_), [&](uint16_t slot) {
+    const SlotMoment before = momentOf(view_, slot);
+    const Row row = rowOf(installation, slot);
+    if (before.state != SlotState::JOINING || before.epoch >= installation.epoch) return;
+    if (isAloneIn(row)) addSlot(&orphaned, slot);
+    const SlotCoverage* coverage = Coverage(view_).find(slot);
+    const bool isKept = coverage != nullptr && coverage->completeIn != 0 && coverage->completeIn < coverage->keptSince;
+    if (isKept && leaderOf(view_, row) != before.leader) addSlot(&unproven, slot);
+  });
+  noteForfeit(unproven, noSlots(view_));
+  LeftOvers(view_, locker_).remove(unproven, installation.epoch);
+  changeSlots(view_, locker_, orphaned, [&](uint16_t slot) { Coverage(view_).raiseFloor(slot, installation.epoch); });
+}
+
+void Installer::noteForfeit(std::string_view held, std::string_view kept) {
+  LeftOvers leftOvers(view_, locker_);
+  const std::string all = allSlots(view_);
+  forfeit_ = {leftOvers.countItems(withoutSlots(view_, held, kept)), 0};
+  // The kept slots have most of the items, so it is quicker to walk through the others.
+  if (kept != noSlots(view_)) {
+    const uint64_t items = leftOvers.countItems(all);
+    forfeit_.keptItems = items - std::min(items, leftOvers.countItems(withoutSlots(view_, all, kept)));
+  }
+  view_.header->staleItemsDropped.fetch_add(forfeit_.droppedItems, std::memory_order_relaxed);
 }
 
 // Adds every node of the new rows to the table of peers. Marks those that no row names any more as leaving, unless
@@ -306,8 +437,7 @@ SlotArrival Installer::arrivalOf(const Installation& installation, const Row& ol
   arrival.isLeader = arrival.leader == view_.nodeNumber;
   arrival.isCopy = !arrival.isLeader && rank >= 0 && roleOf(row.entries[rank].role) != RowRole::AWAY;
   arrival.isFounding = installation.isFounding;
-  // A returning member may have had a stand-in.
-  arrival.isAlone = installation.rf == 1 && row.length == 1 && roleOf(row.entries[0].role) != RowRole::RETURNING;
+  arrival.isAlone = installation.rf == 1 && isAloneIn(row);
   arrival.hasLostCopy = losesCopy(old, row);
   arrival.wasBypassed = wasBypassed(old, row);
   return arrival;
@@ -327,7 +457,8 @@ void Installer::installSlot(const Installation& installation, uint16_t slot) {
   const SlotMoment after = afterInstall(isHanded ? afterYield(before, arrival.leader, 0) : before, arrival);
   assertInstalled(before, after, arrival);
   noteReign(&row, before, after, old);
-  noteCoverage(slot, before, after);
+  noteCoverage(slot, before, after, row);
+  if (isLeaving_) noteLeaving(slot, before);
   if (isLed(after.state)) goOnAbove(slot, row.heldUntilMs);
   beginRow(view_, slot, row);
   noteCopies(slot, before, after, old, row);
@@ -351,17 +482,16 @@ void Installer::noteReign(Row* row, const SlotMoment& before, const SlotMoment& 
     row->heldUntilMs = watermarkOf(view_, old) & SINCE_NOTHING;
 }
 
-void Installer::noteCoverage(uint16_t slot, const SlotMoment& before, const SlotMoment& after) const {
+void Installer::noteCoverage(uint16_t slot, const SlotMoment& before, const SlotMoment& after, const Row& row) const {
+  // An empty node that has nobody to ask has forgotten all earlier deletes, so other nodes' left-overs are stale.
+  if (isReplacement_ && before.epoch == 0 && isAloneIn(row)) Coverage(view_).raiseFloor(slot, after.epoch);
   // The state may be older than the table.
   cover(view_, slot, before);
   SlotCoverage* coverage = Coverage(view_).find(slot);
   if (coverage == nullptr || before.epoch != 0) return;
   // The items of a migrated arena may be of any age.
   if (isMigrated_) coverage->firstHeldIn = 1;
-  if (!isReplacement_) return;
-  coverage->keptSince = after.epoch + 1;
-  // With one copy it leads at once, and what former stand-ins have left over is stale.
-  if (after.state == SlotState::PRIMARY) Coverage(view_).raiseFloor(slot, after.epoch);
+  if (isReplacement_) coverage->keptSince = after.epoch + 1;
 }
 
 // A replica that has everything up to `heldUntilMs` is sent only what is younger. So new versions must be above that

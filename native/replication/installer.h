@@ -5,6 +5,8 @@
 // One process installs at a time, under a lock that names it. If that process dies half way, some slots are in the new
 // epoch and the header is in the old one; the next process to install does the rest. Until then, the slot that was
 // being changed is not served.
+//
+// A node that an epoch admits is emptied before its first slot changes (standing.h).
 #pragma once
 
 #include <bitset>
@@ -13,6 +15,7 @@
 #include "../store/memory.h"
 #include "../store/rings.h"
 #include "slot_state.h"
+#include "standing.h"
 
 namespace henge {
 
@@ -22,16 +25,30 @@ class InstallLock : WordLock {
   InstallLock(View& view, uint32_t place) : WordLock(view, &view.header->installLock, Locker(view, place).word()) {}
 };
 
+// The items that a node loses in one installation because it was given up, and those that it keeps (standing.h).
+struct Forfeit {
+  uint64_t droppedItems = 0;
+  uint64_t keptItems = 0;
+};
+
 class Installer {
  public:
   Installer(View& view, uint32_t place) : view_(view), locker_(view, place), place_(place) {}
 
   // False: this epoch or a newer one is installed already.
   bool install(const Installation& installation);
+  const Forfeit& forfeit() const { return forfeit_; }
   // Adjusts all slots after this process adopted the arena of an earlier one. `isWhole`: no write can have been lost.
   void resume(bool isWhole);
 
  private:
+  void admit(const Installation& installation, Standing before, Standing after);
+  void noteLeaving(uint16_t slot, const SlotMoment& before) const;
+  void retire(uint32_t epoch);
+  void enter(const Installation& installation, std::string_view held);
+  void forgetPeers();
+  void reviewReceived(const Installation& installation);
+  void noteForfeit(std::string_view held, std::string_view kept);
   void enlist(const Installation& installation);
   uint32_t addPeer(uint16_t node);
   template <typename Allocate>
@@ -42,7 +59,7 @@ class Installer {
   void reviewPeers();
   void installSlot(const Installation& installation, uint16_t slot);
   void noteReign(Row* row, const SlotMoment& before, const SlotMoment& after, const Row& old) const;
-  void noteCoverage(uint16_t slot, const SlotMoment& before, const SlotMoment& after) const;
+  void noteCoverage(uint16_t slot, const SlotMoment& before, const SlotMoment& after, const Row& row) const;
   void goOnAbove(uint16_t slot, uint64_t heldUntilMs) const;
   void noteCopies(uint16_t slot, const SlotMoment& before, const SlotMoment& after, const Row& old, const Row& row);
   void resumeSlot(uint16_t slot, bool isWhole);
@@ -50,6 +67,9 @@ class Installer {
   View& view_;
   Locker locker_;
   uint32_t place_;
+  Forfeit forfeit_;
+  bool isLeaving_ = false;         // this is the first epoch that names the node in no row
+  bool mayKeep_ = false;           // the exception for one copy applies
   bool isMigrated_ = false;
   bool isReplacement_ = false;     // the arena is empty, and an earlier one may have taken writes
   std::vector<uint8_t> peerOf_;    // by node number

@@ -99,6 +99,8 @@ uint64_t WholeSlots::drop(std::string_view slots, uint64_t cursor) {
   return stepThroughSegments(&WholeSlots::dropInSegment, slots, cursor);
 }
 
+std::string WholeSlots::leftOvers() { return LeftOvers(view_, store_.locker()).due(); }
+
 uint64_t WholeSlots::dropHidden(std::string_view slots, uint64_t cursor) {
   return stepThroughSegments(&WholeSlots::dropHiddenInSegment, slots, cursor);
 }

@@ -34,7 +34,9 @@ class WholeSlots {
   // One step of removing all items of slots of which this node has no copy. Leaves no tombstones, since other nodes
   // keep the items. `cursor` is 0 to begin. Returns the next cursor, 0 at the end.
   uint64_t drop(std::string_view slots, uint64_t cursor);
-  // The same for the hidden items of slots that this node leads (store/coverage.h).
+  // The slots that a node in no row has yet to drop (standing.h).
+  std::string leftOvers();
+  // As drop(), for the hidden items of slots that this node leads (store/coverage.h).
   uint64_t dropHidden(std::string_view slots, uint64_t cursor);
   // One step of taking a floor from another node, from *cursor on (0 to begin). No result: not done yet.
   std::optional<Applied> mergeFloor(const Item& floor, const Arrival& arrival, uint64_t* cursor);

@@ -15,7 +15,7 @@ import type { NativeInspection } from './inspection.js';
 import type { NativeQuotas } from './quotas.js';
 import type { NativeRefusedCommands } from './refused-commands.js';
 import type { NativeSharing } from './sharing.js';
-import type { Installation, PeerBits, PeerNews, Reigns, SlotBits } from './slots.js';
+import type { Installation, Installed, PeerBits, PeerNews, Reigns, SlotBits } from './slots.js';
 import type { NativeStreams, StreamReport } from './streams.js';
 import type { CertificateFiles, NativeCertificates, NativeTlsStream, TlsState } from './tls.js';
 import type { NativeUsage } from './usage.js';
@@ -268,8 +268,8 @@ export interface NativeWorker
 
   // The methods below take segment locks one after the other, which takes microseconds to some milliseconds.
 
-  /** Installs an epoch. False: this one, or a newer one, is installed already. */
-  install(installation: Installation): boolean;
+  /** Installs an epoch. Undefined: this one, or a newer one, is installed already. */
+  install(installation: Installation): Installed | undefined;
   /**
    * Sets of slots, one behind the other: those in each SlotState, those with each bit of SlotFlag, those with
    * hidden items, and those that wait for other copies. Returns `known`, the result of an earlier call, where nothing
@@ -363,6 +363,8 @@ export interface NativeWorker
    * `cursor` is 0 to begin. Returns the next cursor, 0 at the end.
    */
   drop(slots: SlotBits, cursor: number): number;
+  /** The slots that this node has yet to drop before it may enter the cluster. None if a row names it. */
+  leftOvers(): SlotBits;
   /** One step of summing a slot, from `cursor` on (0 to begin). The floor divides the sums. */
   digestStep(slot: number, cursor: number, floorEpoch: number, floorMs: number): Digest;
   /** All steps at once, without a floor. For tests: requests would wait as long as the slot is large. */
@@ -420,8 +422,8 @@ export interface NativeArena extends NativeQuotas, NativeRefusedCommands {
   readonly linksMax: number;
   /** The highest replication factor that the arena has room for. */
   readonly rfMax: number;
-  /** Installs an epoch, segment by segment under the locks. False: this one, or a newer one, is installed already. */
-  install(installation: Installation): boolean;
+  /** Installs an epoch, segment by segment under the locks. Undefined: this or a newer one is installed already. */
+  install(installation: Installation): Installed | undefined;
   /**
    * Prepares a memory that an earlier process left. `isWhole`: nothing can have been lost, so the node leads its slots
    * again; else it takes them over. Its copies are JOINING.

@@ -30,6 +30,13 @@ export interface Installation extends Pick<EpochRows, 'rowOf' | 'rows' | 'roles'
   readonly isFounding: boolean;
 }
 
+/** What an installation took from a node that was given up (native/replication/standing.h). Zeros otherwise. */
+export interface Installed {
+  readonly droppedItems: number;
+  /** With one copy: the items that stay, to be merged when the node gets their slots back. */
+  readonly keptItems: number;
+}
+
 /** Slots as bits: slot s is bit s & 7 of byte s >> 3. */
 export type SlotBits = Uint8Array;
 

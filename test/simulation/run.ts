@@ -125,11 +125,6 @@ const PLANNED: ReadonlySet<string> = new Set([...HARMLESS, 'members changed', 'l
 const SAFETY_MS = 2_500;
 /** Time for the world to converge after all faults are mended. */
 const LIVENESS_MS = 30_000;
-/**
- * A member that was counted out may join again with writes that only it has (docs/operating/runbooks.md). Anti-entropy
- * copies them to its replicas, and needs this long for all slots.
- */
-const ANTI_ENTROPY_MS = 20_000;
 export const DEADLINE_MS = 1_000;
 /** How often the run checks whether the world has converged. */
 const LOOK_MS = 100;
@@ -374,9 +369,7 @@ async function converges(world: World, workload: Work): Promise<boolean> {
     await runAndLook(world, world.schedule.nowMs + LOOK_MS);
     const why = whyNotSettled(world, workload);
     if (why === undefined) return true;
-    const mayBeRepaired =
-      why.startsWith('copies of slot') && world.reached.has('a removed member joined with its memory');
-    if (world.schedule.nowMs >= endMs + (mayBeRepaired ? ANTI_ENTROPY_MS : 0)) return false;
+    if (world.schedule.nowMs >= endMs) return false;
   }
 }
 

@@ -35,7 +35,7 @@ export class Node {
   install(epoch: number, row = [LEADER, COPY]): boolean {
     const [rowOf, rows, roles] = [new Uint16Array(SLOTS), new Uint16Array(ROW_MAX), new Uint8Array(ROW_MAX)];
     rows.set(row);
-    return this.worker.install({ epoch, rf: 2, rowOf, rows, roles, isFounding: true });
+    return this.worker.install({ epoch, rf: 2, rowOf, rows, roles, isFounding: true }) !== undefined;
   }
 
   /** Gives `bytes` to one connection, and returns what all connections are sent afterwards. */

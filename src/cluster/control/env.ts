@@ -13,6 +13,8 @@ export const ProbeAnswer = z.object({
   incarnation: z.string(),
   epoch: z.number(),
   isFenced: z.boolean(),
+  /** It is no member, and counts as fenced until it has dropped its items. */
+  isEmptying: z.boolean().optional(),
   /** Members that it has had no link to for some seconds. Older releases do not say. */
   unreachable: z.array(z.string()).readonly().optional(),
 });

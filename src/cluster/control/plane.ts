@@ -42,6 +42,7 @@ import type { ControlEnv, Timer } from './env.js';
 import { type Expectation, Leases, neverStarted, Prober } from './failure.js';
 import { LoneWrites } from './lone-writes.js';
 import { Member, type MemberOptions } from './member.js';
+import { Outsiders } from './outsiders.js';
 import { PermanentRecords, type Revised } from './permanent.js';
 import { refused, whyNotJoining } from './planned.js';
 import { ChangeProgress, type RebalanceStatus, type Snapshot } from './progress.js';
@@ -82,6 +83,7 @@ export class ControlPlane {
   readonly #cutOff: CutOff;
   readonly #restorer: Restorer;
   readonly #awaySinceMs = new Map<string, number>();
+  readonly #outsiders = new Outsiders();
   readonly #progress = new ChangeProgress();
   readonly #demotions = new Demotions();
   readonly #vitals = new VitalsMeter(() => this.env.figures?.());
@@ -135,6 +137,7 @@ export class ControlPlane {
       facts: () => ({ view: this.view, alive: this.#leases.alive, members: this.records.memberRecords }),
     });
     this.#noteAway(topology.value.current);
+    this.#outsiders.note(topology.value.current);
   }
 
   /** Begins to act. onRecord() may have been called before. */
@@ -291,6 +294,7 @@ export class ControlPlane {
     this.#epochSinceMs = this.env.monoMs();
     this.#rf = current.rf ?? this.#rf;
     this.#noteAway(current);
+    this.#outsiders.note(current);
     this.#judgeHealth();
     if (listedIn(current).some((member) => (member.name === name) !== (member.number === number))) {
       this.env.misplaced('the registry has another number for this node, or another node for its number');
@@ -414,6 +418,9 @@ export class ControlPlane {
     const members = participantsOf(this.#topology.current).map(({ name }) => name);
     const desertedMs = this.#leases.desertedMs(this.member.hasLease && !this.isMember ? members : undefined, nowMs);
     if (desertedMs === undefined || this.#isBusy) return;
+    // As any newcomer, it must have noticed that it is no member, and have dropped its items.
+    const { epoch, isEmptying } = this.member.copies;
+    if (epoch < this.#outsiders.sinceEpoch(this.options.name) || isEmptying === true) return;
     const decision = succession(this.#known(nowMs), desertedMs, nowMs);
     if (decision.kind === 'probe') this.#probe(decision.names);
     if (decision.kind !== 'publish') return;
@@ -475,10 +482,11 @@ export class ControlPlane {
     const member = this.records.memberRecords.get(name) ?? neverStarted(name);
     const mustHaveAdopted = !away.includes(name) && this.env.monoMs() - this.#epochSinceMs > ADOPT_MS_MAX;
     const peers = peersToReach(name, this.#links);
+    const isNewcomer = !participantsOf(this.#topology.current).some((one) => one.name === name);
     return {
       member,
       incarnation: this.#leases.incarnationOf(member),
-      epoch: mustHaveAdopted ? epoch : 0,
+      epoch: Math.max(mustHaveAdopted ? epoch : 0, isNewcomer ? this.#outsiders.sinceEpoch(name) : 0),
       peers,
       unreached: peersDeafTo(name, this.#links),
       ...this.#patienceWith(name),

@@ -16,6 +16,7 @@ import type { ControlFrame, FeedDial } from '../../store/index.js';
 import type { TopologyView } from '../records.js';
 import { answerCensus } from './census.js';
 import { Clocks } from './clocks.js';
+import { logForfeit } from './drops.js';
 import { ForwardingEntry } from './entry.js';
 import type { ClockReport, WorkerEnv } from './env.js';
 import { Feeds } from './feeds.js';
@@ -25,6 +26,7 @@ import { Layout } from './layout.js';
 import { Peers } from './peers.js';
 import { Pulls } from './pulls.js';
 import { SharedPrefixes } from './sharing.js';
+import { isNoSlot } from './slot-bits.js';
 import { Steward } from './steward.js';
 import { Ticks } from './ticks.js';
 import { TopologyNews } from './topology-news.js';
@@ -249,14 +251,21 @@ export class WorkerCore {
     this.#installAtMs = Number.POSITIVE_INFINITY;
     const view = this.topology as TopologyView;
     const mustInstall = this.env.arena.epoch() < view.epoch;
-    if (mustInstall) this.env.native.install((layout ?? new Layout(view)).installation);
+    const installed = mustInstall ? this.env.native.install((layout ?? new Layout(view)).installation) : undefined;
+    logForfeit(installed, this.env);
     this.env.log('epoch', { epoch: view.epoch, isInstaller: mustInstall });
   }
 
   #probed(id: number): Buffer {
     const { self, arena } = this.env;
     const { unreachable } = this;
-    const state = { incarnation: self.incarnation, epoch: arena.epoch(), isFenced: arena.isFenced(), unreachable };
+    // Read first: an epoch that is installed meanwhile may leave items to drop.
+    const epoch = arena.epoch();
+    const isMember = this.topology?.epoch === epoch && this.topology.members.some((one) => one.number === self.number);
+    const isEmptying = !isMember && !isNoSlot(this.env.native.leftOvers());
+    // Coordinators of older releases know only `isFenced`.
+    const isFenced = arena.isFenced() || isEmptying;
+    const state = { incarnation: self.incarnation, epoch, isFenced, unreachable, ...(isEmptying && { isEmptying }) };
     return textFrame(Status.OK, id, JSON.stringify(state));
   }
 }

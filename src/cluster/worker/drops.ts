@@ -11,8 +11,11 @@
  *
  * A member that is away serves nothing, but is still in the rows of its slots. It keeps its items, so that on its
  * return it is sent only what it missed.
+ *
+ * A node that is no member waits for nothing, and works faster: it is admitted only when it is empty
+ * (native/replication/standing.h).
  */
-import { type SlotBits, SlotState } from '../../store/index.js';
+import { type Installed, type SlotBits, SlotState } from '../../store/index.js';
 import type { TopologyView } from '../records.js';
 import type { WorkerEnv } from './env.js';
 import { ANY_ROLE, type Layout } from './layout.js';
@@ -23,6 +26,8 @@ import type { Survey } from './survey.js';
 export const DROP_DELAY_MS = 30_000;
 /** Pause between two steps. Dropping takes a fifth of a core at most. */
 const PAUSE_MS = 4;
+/** The same on a node that is no member. It may still forward its clients' requests. */
+const OUTSIDE_PAUSE_MS = 1;
 
 /** Slots in which this node ceased to take part at the same time. */
 interface Batch {
@@ -44,6 +49,12 @@ function completes({ epoch, members, next }: TopologyView, after: TopologyView):
   );
 }
 
+/** Logs the items that an installation took from a node that was given up. */
+export function logForfeit(installed: Installed | undefined, env: Pick<WorkerEnv, 'log'>): void {
+  if (installed === undefined || installed.droppedItems + installed.keptItems === 0) return;
+  env.log('given-up', { items: installed.droppedItems, keptItems: installed.keptItems });
+}
+
 export class Drops {
   /** Slots in which this node takes no part. */
   #free: SlotBits = new Uint8Array();
@@ -54,6 +65,7 @@ export class Drops {
   /** What tick() saw last. */
   #looked: Survey | undefined;
   #isTimerSet = false;
+  #isMember = true;
 
   constructor(private readonly env: WorkerEnv) {
     this.#spent = noSlots(env.arena.slots);
@@ -80,7 +92,19 @@ export class Drops {
 
   #look(survey: Survey): void {
     this.#looked = survey;
-    const { layout, sets } = survey;
+    const { layout } = survey;
+    this.#isMember = layout.view.members.some(({ number }) => number === this.env.self.number);
+    if (this.#isMember) this.#plan(survey);
+    else this.#planAll();
+  }
+
+  #planAll(): void {
+    const slots = this.env.native.leftOvers();
+    this.#free = noSlots(this.env.arena.slots);
+    this.#waiting = isNoSlot(slots) ? [] : [{ slots, dueAtMs: 0, cursor: 0 }];
+  }
+
+  #plan({ layout, sets }: Survey): void {
     const free = withoutBits(sets.inState(SlotState.NONE), layout.slotsOf(this.env.self.number, ...ANY_ROLE));
     const fresh = withoutBits(free, this.#free);
     const still = withoutBits(free, fresh);
@@ -110,7 +134,7 @@ export class Drops {
     this.#waiting = cursor === 0 ? others : [{ ...first, cursor }, ...others];
     if (!this.isDue) return;
     this.#isTimerSet = true;
-    this.env.later(PAUSE_MS, () => {
+    this.env.later(this.#isMember ? PAUSE_MS : OUTSIDE_PAUSE_MS, () => {
       this.#isTimerSet = false;
       this.#dropSome();
     });

@@ -40,6 +40,8 @@ export interface ClusterReport
   readonly awaitingSlots: number;
   /** It lacks nothing but the copies that a planned change brings it. */
   readonly isOnlyReceiving?: boolean;
+  /** It is no member, and still has items to drop (drops.ts). */
+  readonly isEmptying?: boolean;
   /** Slots that this node leads. During a rebalance the topology does not tell. */
   readonly ledSlots?: number;
   readonly clocks: ClockReport;

@@ -243,7 +243,13 @@ export class Steward {
     const { epoch } = survey.layout;
     const handOvers = countHandOvers(survey, this.env.self.number);
     const loneWriteEpoch = this.env.arena.loneWriteEpoch();
-    const standing = { epoch, loneWriteEpoch, ...standingOf(survey, this.env.self.number, this.heartbeats) };
+    const isEmptying = !isNoSlot(this.env.native.leftOvers());
+    const standing = {
+      epoch,
+      loneWriteEpoch,
+      isEmptying,
+      ...standingOf(survey, this.env.self.number, this.heartbeats),
+    };
     const lostPeers = this.#lostPeers(survey.layout.view);
     const { faults, all } = this.#links;
     const awaited = JSON.stringify([standing, handOvers === 0, lostPeers, faults, all.map(({ state }) => state)]);

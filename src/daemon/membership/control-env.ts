@@ -48,6 +48,7 @@ export function daemonControlEnv(parts: ControlEnvParts): ControlEnv {
         why = cause;
       };
       void probeMember(prober, member, timeoutMs, onFailure).then((result) => {
+        if (typeof result === 'object' && result.isEmptying === true) why = 'it is dropping its old items';
         if (why === undefined) failures.delete(member.name);
         else failures.set(member.name, why);
         const answer = typeof result === 'string' ? result : 'answered';

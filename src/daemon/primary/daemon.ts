@@ -18,6 +18,7 @@ import {
   installationOf,
   isQuotaCommand,
   isRegionCommand,
+  logForfeit,
   type MemberRecord,
   membersMaxFor,
   NO_LOSSES,
@@ -47,6 +48,7 @@ import type { NodeState } from '../http/node-state.js';
 import { HttpPort } from '../http/port.js';
 import type { Asker, LackingMembers } from '../ipc/messages.js';
 import { OwnClient } from '../ipc/own-client.js';
+import { logClusterEvent } from '../log/cluster-events.js';
 import type { Logger } from '../log/log.js';
 import { changesOf } from '../log/member-events.js';
 import { RefusedCommandsLog } from '../log/refused-commands.js';
@@ -366,7 +368,8 @@ export class Daemon implements NodeState {
     // After a clean close the node leads its slots again; after a kill it first has to ask the replicas. In both cases
     // its replicas of other nodes' slots must be declared in sync again.
     if (arena.origin !== 'new') arena.resume(arena.origin === 'warm');
-    arena.install(installationOf(this.topology, isFounding));
+    const installed = arena.install(installationOf(this.topology, isFounding));
+    logForfeit(installed, { log: (event, details) => logClusterEvent(this.parts.log, event, details) });
   }
 
   async #serve(): Promise<void> {

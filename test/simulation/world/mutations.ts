@@ -30,6 +30,7 @@ import {
 } from '../../../src/ring/index.js';
 import {
   type Installation,
+  type Installed,
   type NativeArena,
   type NativeWorker,
   type SlotBits,
@@ -271,7 +272,7 @@ export interface InstallOptions {
 }
 
 /** Installs an epoch in a node's memory. */
-export function install(installation: Installation, { arena, self, mutations }: InstallOptions): boolean {
+export function install(installation: Installation, { arena, self, mutations }: InstallOptions): Installed | undefined {
   if (mutations.has('missedEpochIsNone') && arena.epoch() > 0) {
     for (let epoch = arena.epoch() + 1; epoch < installation.epoch; epoch++) arena.install({ ...installation, epoch });
   }

@@ -1,6 +1,5 @@
 /** Comparisons, moves and drops of slots that are large, or have forgotten more than their version ghosts can hold. */
 import { afterEach, describe, expect, it } from 'vitest';
-import { DROP_DELAY_MS } from '../../../src/cluster/index.js';
 import { Opcode, requestFrame, Status } from '../../../src/protocol/index.js';
 import { slotOf } from '../../../src/ring/index.js';
 import type { NativeWorker } from '../../../src/store/index.js';
@@ -122,9 +121,9 @@ describe('the bytes that a rebalance has left', () => {
   });
 });
 
-describe('a node that gave a large slot away', () => {
-  it('drops all its items, in many steps', () => {
-    const copies = cluster('a', 1);
+describe('a node with a large slot that was given up', () => {
+  it('drops all its items at once, in many steps', () => {
+    const copies = cluster('ab', 2);
     for (const key of keys(LARGE, '{tag}')) copies.set(key, 'v');
     const native = nativeOf(copies, 1);
     const { arena } = copies.node(1);
@@ -136,9 +135,8 @@ describe('a node that gave a large slot away', () => {
       droppedMax = Math.max(droppedMax, before - arena.stats().items);
       return next;
     };
-    copies.changeTo('a', 'b');
     copies.giveUp(1);
-    copies.advance(DROP_DELAY_MS + 2_000);
+    copies.advance(1_000);
     expect(arena.stats().items).toBe(0);
     expect(droppedMax).toBeGreaterThan(0);
     expect(droppedMax).toBeLessThan(LARGE / 5);
