@@ -71,12 +71,34 @@ bool Admission::mayWriteOther(const Operation& operation, Answer* answer) const 
 }
 
 // Tags and the links between regions are built to survive the loss of their keys, so they do not wait.
-bool Admission::knowsKeyInDoubt(const Index& index, const Operation& operation, Answer* answer) const {
+bool Admission::isKeyInDoubt(const Index& index, const Operation& operation) const {
   const uint32_t unsureBefore = Coverage(view_).unsureBefore(operation.slot);
   const Entry entry = index.find(operation.hash, operation.slot, operation.key);
-  if (store_.lastVersion(index, entry, operation).epoch >= unsureBefore) return true;
-  if (reserved::isOfTags(operation.key) || reserved::isOfLinks(operation.key)) return true;
-  if (store_.clears().find(operation.key, Version{unsureBefore, 0, 0}) != nullptr) return true;
+  if (store_.lastVersion(index, entry, operation).epoch >= unsureBefore) return false;
+  if (reserved::isOfTags(operation.key) || reserved::isOfLinks(operation.key)) return false;
+  return store_.clears().find(operation.key, Version{unsureBefore, 0, 0}) == nullptr;
+}
+
+Verdict Admission::judgeInDoubt(const Index& index, const Operation& operation, Answer* answer) const {
+  using Kind = Verdict::Kind;
+  // Fencing tokens are versions, and must rise also with a single copy.
+  if (operation.acksNeeded == 0 && reserved::isOfLock(operation.key)) return {};
+  const Entry entry = index.find(operation.hash, operation.slot, operation.key);
+  Version last = store_.lastVersion(index, entry, operation);
+  // The clear would cover a successor too, and its mark keeps older versions out.
+  if (store_.clears().find(operation.key, last) != nullptr) last = {};
+  const bool comparesVersion = isWrite(operation.opcode) && (operation.flags & protocol::RequestFlag::IF_VERSION) != 0;
+  if (operation.acksNeeded > 0 || (comparesVersion && isSaturated(last))) {
+    refuseInDoubt(answer);
+    return {Kind::REFUSED, last};
+  }
+  const bool mustKeepLast = last.epoch != 0 || (entry.exists() && !last.isZero());
+  const bool isHidden = mustKeepLast && Coverage(view_).hides(operation.slot, operation.key, last);
+  const bool lacksToken = wantsLease(operation) && isSaturated(provisionalAfter(last, {}));
+  return {isHidden || lacksToken ? Kind::UNCACHED : Kind::PROVISIONAL, last};
+}
+
+bool Admission::refuseInDoubt(Answer* answer) const {
   answer->hints |= protocol::Hint::LACKING;
   return lacksCopies(answer);
 }

@@ -7,6 +7,21 @@
 
 namespace henge {
 
+// What becomes of a write that depends on its key's state. Only a blind write ends a key's doubt (store/provisional.h).
+struct Verdict {
+  enum class Kind : uint8_t {
+    SURE,         // the key is not in doubt, or the write is blind
+    PROVISIONAL,  // it is stored, and loses against whatever absent copies have
+    UNCACHED,     // it is answered, and not stored: its version would be hidden, and a hidden item must stay
+    REFUSED,
+  };
+  Kind kind = Kind::SURE;
+  Version last;  // the version that the write follows; zero: none
+
+  bool isSure() const { return kind == Kind::SURE; }
+  Version versionFor(const Version& stamp) const { return isSure() ? stamp : provisionalAfter(last, stamp); }
+};
+
 class Admission {
  public:
   Admission(Store& store, ReplicaLinks& links) : store_(store), view_(store.view()), links_(links) {}
@@ -26,10 +41,17 @@ class Admission {
     if (__builtin_expect(isPlain && view_.header->fenceAtMs.load(std::memory_order_relaxed) == 0, 1)) return true;
     return mayWriteOther(operation, answer);
   }
-  // For a request above level `one` whose result depends on its key's state. False: absent members may have a newer
-  // one (docs/internals/replication.md, rule 67), and *answer has the refusal.
+  // Whether absent members may have a newer state of the key (docs/internals/replication.md, rule 67).
+  bool isInDoubt(const Index& index, const Operation& operation) const {
+    return Coverage(view_).isInDoubt(operation.slot) && isKeyInDoubt(index, operation);
+  }
+  // For a request above level `one` whose result depends on its key's state. False: *answer has the refusal.
   bool knowsKey(const Index& index, const Operation& operation, Answer* answer) const {
-    return !Coverage(view_).isInDoubt(operation.slot) || knowsKeyInDoubt(index, operation, answer);
+    return !isInDoubt(index, operation) || refuseInDoubt(answer);
+  }
+  // For every write of every protocol that is not blind. REFUSED: *answer has the refusal.
+  Verdict judgeDependent(const Index& index, const Operation& operation, Answer* answer) const {
+    return isInDoubt(index, operation) ? judgeInDoubt(index, operation, answer) : Verdict();
   }
   // Refuses a request for want of copies, and counts it. Returns false.
   bool lacksCopies(Answer* answer) const;
@@ -41,7 +63,9 @@ class Admission {
   bool mayReadCopy(const Operation& operation, Answer* answer) const;
   bool mayWriteOther(const Operation& operation, Answer* answer) const;
   bool isMiscounted(const Operation& operation) const;
-  bool knowsKeyInDoubt(const Index& index, const Operation& operation, Answer* answer) const;
+  bool isKeyInDoubt(const Index& index, const Operation& operation) const;
+  Verdict judgeInDoubt(const Index& index, const Operation& operation, Answer* answer) const;
+  bool refuseInDoubt(Answer* answer) const;
   bool moved(Answer* answer, const Slot& word) const;
 
   Store& store_;

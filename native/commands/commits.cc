@@ -16,6 +16,7 @@ using protocol::Status;
 constexpr uint64_t MEMORY_PART = 2;
 
 bool isWrite(const Change& change) { return henge::isWrite(change.operation.opcode); }
+bool isStored(const Change& change) { return isWrite(change) && change.verdict.kind != Verdict::Kind::UNCACHED; }
 bool isTouch(const Change& change) { return change.operation.opcode == Opcode::TOUCH; }
 
 size_t payloadBytesOf(const std::vector<Change>& changes) {
@@ -33,7 +34,12 @@ bool isAsExpected(const Change& change, const Seen& seen) {
 }  // namespace
 
 Seen Commits::seenOf(const Index& index, const Entry& living, const Operation& operation) const {
-  if (living.exists()) return {true, Record(view_, living.offset()).version()};
+  if (living.exists()) {
+    const Record record(view_, living.offset());
+    const Version version = record.version();
+    const bool needsContent = isSaturated(version) && !record.isBig();
+    return {true, version, needsContent ? view_.hash(record.value()) ^ record.expiresAt() : 0};
+  }
   const Version gone = store_.versionOfGone(index, operation);
   return {false, gone.isZero() ? view_.slots[operation.slot].floor() : gone};
 }
@@ -78,7 +84,7 @@ Status Commits::commit(std::vector<Change>* changes, uint8_t level, uint8_t acks
   }
   // All fragments are given up before their regions are, which another worker may then evict and fill anew.
   for (const Change& change : *changes) {
-    if (status != Status::OK) writer_.unstage(change.chain);
+    if (status != Status::OK || !isStored(change)) writer_.unstage(change.chain);
   }
   writer_.endStaging(Chain(), status == Status::OK);
   if (status == Status::OUT_OF_MEMORY) store_.counters().outOfMemory++;
@@ -101,6 +107,28 @@ bool Commits::stage(std::vector<Change>* changes, size_t* bytes) {
   return true;
 }
 
+// Decides what becomes of each write if a key that was read is in doubt. False: the commit is refused.
+bool Commits::judge(const Index& index, std::vector<Change>* changes, uint8_t acksNeeded) const {
+  Answer refusal;
+  bool hasReadInDoubt = false;
+  for (const Change& change : *changes) {
+    if (!change.expected || !admission_.isInDoubt(index, change.operation)) continue;
+    hasReadInDoubt = true;
+    if (acksNeeded > 0 && change.isDecisive) return admission_.knowsKey(index, change.operation, &refusal);
+    // A saturated version hides other writes. Only the content of a small item shows them, and WATCH does not carry it.
+    const Seen& seen = *change.expected;
+    const bool isComparable = !change.isWatched && (!seen.exists || seen.content != 0);
+    if (isSaturated(seen.version) && !isComparable && change.dependsOnReads) return admission_.lacksCopies(&refusal);
+  }
+  for (Change& change : *changes) {
+    change.operation.acksNeeded = acksNeeded;
+    const bool isBlind = !hasReadInDoubt || !isWrite(change) || !change.dependsOnReads;
+    change.verdict = isBlind ? Verdict() : admission_.judgeDependent(index, change.operation, &refusal);
+    if (change.verdict.kind == Verdict::Kind::REFUSED) return false;
+  }
+  return true;
+}
+
 // OUT_OF_MEMORY: *bytes is the room that the records need.
 Status Commits::tryCommit(std::vector<Change>* changes, uint8_t level, uint8_t acksNeeded, size_t* bytes) {
   Operation slot = changes->front().operation;
@@ -112,16 +140,15 @@ Status Commits::tryCommit(std::vector<Change>* changes, uint8_t level, uint8_t a
   if (!guard.holds()) return answer.status;
   if (!(writes ? admission_.mayWrite(slot, &answer) : admission_.mayRead(slot, &answer))) return answer.status;
   Index index = store_.indexOf(slot.slot);
+  if (!judge(index, changes, acksNeeded)) return Status::NOT_IN_SYNC;
   uint64_t growth = 0;
   *bytes = 0;
   for (Change& change : *changes) {
     assert(change.operation.slot == slot.slot && "rule 25: one lock covers all keys of a commit");
-    const bool mustBeSure = acksNeeded > 0 && change.isDecisive;
-    if (mustBeSure && !admission_.knowsKey(index, change.operation, &answer)) return Status::NOT_IN_SYNC;
     Entry entry = store_.findLiving(&index, change.operation);
     if (!isAsExpected(change, seenOf(index, entry, change.operation))) return Status::VERSION_MISMATCH;
-    if (mustBeSure) change.before = store_.lastVersion(index, entry, change.operation);
-    if (!isWrite(change)) continue;
+    if (acksNeeded > 0 && change.isDecisive) change.before = store_.lastVersion(index, entry, change.operation);
+    if (!isStored(change)) continue;
     if (!entry.exists()) entry = store_.findRemains(index, change.operation);
     draft(entry, &change);
     growth += Retention(view_).growthOf(entry, change.draft);
@@ -132,16 +159,16 @@ Status Commits::tryCommit(std::vector<Change>* changes, uint8_t level, uint8_t a
     return Status::PROTECTED_FULL;
   }
   for (auto change = changes->begin(); change != changes->end(); ++change) {
-    if (!isWrite(*change)) continue;
+    if (!isStored(*change)) continue;
     change->offset = writer_.append(change->draft);
     if (change->offset != 0) continue;
     for (auto earlier = changes->begin(); earlier != change; ++earlier) {
-      if (isWrite(*earlier)) markDead(view_, Record(view_, earlier->offset));
+      if (isStored(*earlier)) markDead(view_, Record(view_, earlier->offset));
     }
     return Status::OUT_OF_MEMORY;
   }
   for (Change& change : *changes) {
-    if (isWrite(change)) publish(&index, &change);
+    if (isStored(change)) publish(&index, &change);
   }
   return Status::OK;
 }
@@ -160,6 +187,7 @@ void Commits::draft(const Entry& entry, Change* change) {
   }
   draft.isProtected = draft.isProtected && draft.expiresAt != 0;
   change->before = store_.stampDraft(entry, change->place, &draft);
+  draft.version = change->verdict.versionFor(draft.version);
 }
 
 void Commits::publish(Index* index, Change* change) {

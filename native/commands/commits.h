@@ -19,8 +19,11 @@ namespace henge {
 struct Seen {
   bool exists = false;
   Version version;
+  uint64_t content = 0;  // a hash of the item, if its version is saturated (store/provisional.h)
 
-  bool operator==(const Seen& other) const { return exists == other.exists && version == other.version; }
+  bool operator==(const Seen& other) const {
+    return exists == other.exists && version == other.version && content == other.content;
+  }
 };
 
 struct ItemCopy {
@@ -39,6 +42,7 @@ struct Change {
   std::optional<Seen> expected;
   bool isWatched = false;  // an absent key must not even have been written and deleted in between
   bool isDecisive = false;  // what was read of the key decides what a writing command does
+  bool dependsOnReads = false;  // the write rests on what was read, of this key or another one; otherwise it is blind
   // Filled by the commit.
   Written written;
   Version before;
@@ -48,6 +52,7 @@ struct Change {
   Chain chain;
   Draft draft;
   uint32_t offset = 0;
+  Verdict verdict;
 };
 
 inline bool needsVotes(const Change& change) {
@@ -64,12 +69,13 @@ class Commits {
 
   // Copies an item, with at most so many bytes of its value. OK also if the key is absent.
   protocol::Status read(const Operation& operation, size_t valueBytesMax, ItemCopy* copy, bool isUse = true);
-  // VERSION_MISMATCH: a key is not as expected. NOT_IN_SYNC: absent members may have a newer version of a decisive key.
-  // After OK the caller sends the writes in the order of the list.
+  // VERSION_MISMATCH: a key is not as expected. NOT_IN_SYNC: a key that was read is in doubt, and that refuses the
+  // commit. After OK the caller sends the writes in the order of the list.
   protocol::Status commit(std::vector<Change>* changes, uint8_t level, uint8_t acksNeeded);
 
  private:
   Seen seenOf(const Index& index, const Entry& living, const Operation& operation) const;
+  bool judge(const Index& index, std::vector<Change>* changes, uint8_t acksNeeded) const;
   bool stage(std::vector<Change>* changes, size_t* bytes);
   protocol::Status tryCommit(std::vector<Change>* changes, uint8_t level, uint8_t acksNeeded, size_t* bytes);
   void draft(const Entry& entry, Change* change);

@@ -67,13 +67,17 @@ bool FillLeases::leaseDeleted(const Operation& operation, Answer* met) {
 
 // Finds the tombstone whose version is a missing key's token. Two kinds are too old for that. One from before a clear()
 // would miss the clear, which leaves no tombstone for an absent key. One from before this node led the slot may be
-// older than a delete that died with the leader in between.
+// older than a delete that died with the leader in between. A successor has the age of its base, so the lease mark must
+// show that it was written here (store/provisional.h).
 Entry FillLeases::findToken(const Operation& operation) const {
   const Index index = store_.indexOf(operation.slot);
   const Entry entry = index.findTombstone(operation.hash, operation.slot);
   if (!entry.exists() || Record(view_, entry.offset()).isExpired(store_.chunkMs())) return {};
-  const Version version = Record(view_, entry.offset()).version();
+  const Record tombstone(view_, entry.offset());
   const uint32_t leaderEpoch = view_.slots[operation.slot].leaderEpoch;
+  const bool isOwnSuccessor = isSuccessor(tombstone.version()) && tombstone.times().lease != 0 &&
+                              tombstone.version().epoch < Coverage(view_).unsureBefore(operation.slot);
+  const Version version = isOwnSuccessor ? Version{leaderEpoch, 0, 0} : view_.asWritten(tombstone.version());
   ClearMarks& marks = store_.clears();
   // A session has no fill lease, so a key that only looks like one loses its token.
   const bool isCleared =

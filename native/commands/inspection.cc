@@ -55,7 +55,9 @@ void describeMissing(Store& store, const Index& index, const Operation& key, Key
   const Entry entry = index.findTombstone(key.hash, key.slot);
   const Record tombstone = entry.exists() ? Record(view, entry.offset()) : Record();
   facts->removal = store.side().removals().find(store.side().idOf(key.hash));
-  if (entry.exists() && isOfDelete(tombstone.version(), tombstone.expiresAt())) {
+  // A successor lacks the time of its delete, which the note of the removal has.
+  const bool hasTime = entry.exists() && !isSuccessor(tombstone.version());
+  if (hasTime && isOfDelete(tombstone.version(), tombstone.expiresAt(), store.chunkMs())) {
     facts->version = tombstone.version();
     // A reader deletes the head of a value that has lost chunks, and then reports the eviction.
     const bool wasBroken =

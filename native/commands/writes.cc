@@ -14,6 +14,8 @@ constexpr uint32_t RENEWAL_GROWTH_BYTES_MAX = 256;
 
 bool asksProtection(const Operation& operation) { return (operation.flags & protocol::RequestFlag::PROTECT) != 0; }
 
+bool wasStored(const Answer& answer) { return answer.status == protocol::Status::OK && !answer.isUncached; }
+
 // The draft gets the record's expiry and protection; without a record, those that the request asks for.
 void keepOrSetExpiry(const Operation& operation, const Record* record, uint64_t nowMs, Draft* draft) {
   draft->expiresAt = record != nullptr ? record->expiresAt() : operation.ttlMs == 0 ? 0 : nowMs + operation.ttlMs;
@@ -54,7 +56,9 @@ void assertMayWrite(const Slot& slot, const Version& version, const Version& bas
   assert(isLeader && "rule 4: only the newest leader writes");
   assert((slot.flags & SlotFlag::GIVEN) == 0 && "rule 32: a slot that was given away takes no writes");
   assert((slot.flags & SlotFlag::SEALED) == 0 && "rule 29: a sealed slot takes no writes");
-  assert(version.epoch == slot.epoch && version.time > base.time && "rule 1: a write is stamped above the last one");
+  const bool isAbove = version.epoch == slot.epoch && version.time > base.time;
+  const bool mayLose = (slot.flags & SlotFlag::POSSIBLE_LOSS) != 0 && isProvisional(version);
+  assert((isAbove || mayLose) && "rule 1: a write is stamped above the last one");
 }
 
 }  // namespace
@@ -76,7 +80,7 @@ void Writes::fillItem(Draft* draft, std::string_view key, std::string_view value
 void noteWrite(Store& store, ReplicaLinks& links, const Operation& operation, const Draft& draft, const Version& base,
                Written* written) {
   assertMayWrite(store.view().slots[operation.slot], draft.version, base);
-  links.noteWrite(operation.slot, draft.version.time >> 16, written);
+  links.noteWrite(operation.slot, writtenAtMs(draft.version, store.chunkMs()), written);
   store.noteUsage(operation, draft);
   namespace Kind = protocol::ItemKind;
   const bool isTombstone = draft.kind == RecordKind::TOMBSTONE;
@@ -85,7 +89,7 @@ void noteWrite(Store& store, ReplicaLinks& links, const Operation& operation, co
   written->key = isTombstone ? std::string_view() : operation.key;
   if (isTouch || isTombstone) written->value = {};
   written->slot = operation.slot;
-  written->epoch = draft.version.epoch;
+  written->epoch = store.view().slots[operation.slot].epoch;
   written->hash = operation.hash;
   written->encoding = draft.encoding;
   written->heat = store.view().learner->carried(draft.heat);
@@ -115,13 +119,14 @@ Answer Writes::write(const Operation& operation, uint32_t bytesGuess, bool share
       }
       if (!admission_.mayWrite(operation, &answer)) return answer;
       Index index(view_, number, store_.place());
-      const bool mustBeSure = operation.acksNeeded > 0 && dependsOnItem(operation);
-      if (mustBeSure && !admission_.knowsKey(index, operation, &answer)) return answer;
+      const bool isBlind = !dependsOnItem(operation);
+      const Verdict verdict = isBlind ? Verdict() : admission_.judgeDependent(index, operation, &answer);
+      if (verdict.kind == Verdict::Kind::REFUSED) return answer;
       Entry entry = store_.findLiving(&index, operation);
       const Record record = entry.exists() ? Record(view_, entry.offset()) : Record();
       if (entry.exists() && needsItem(operation)) store_.countUse(operation, record);
       if (!decide(entry.exists() ? &record : nullptr, &draft, &answer)) {
-        answer.needsCheck = mustBeSure && answer.status != protocol::Status::OUT_OF_MEMORY;
+        answer.needsCheck = operation.acksNeeded > 0 && !isBlind && answer.status != protocol::Status::OUT_OF_MEMORY;
         if (answer.needsCheck) answer.version = store_.lastVersion(index, entry, operation);
         return answer;
       }
@@ -131,11 +136,14 @@ Answer Writes::write(const Operation& operation, uint32_t bytesGuess, bool share
       if (draft.isProtected && !admitProtected(operation, entry, &draft))
         return answerOf(protocol::Status::PROTECTED_FULL);
       const Version before = store_.stampDraft(entry, place, &draft);
+      draft.version = verdict.versionFor(draft.version);
+      answer.version = draft.version;
+      answer.ttlMs = draft.expiresAt == 0 ? 0 : draft.expiresAt - store_.chunkMs();
+      answer.isUncached = verdict.kind == Verdict::Kind::UNCACHED;
+      if (answer.isUncached) return answer;
       if (Log* log = writer_.logFor(draft); log != nullptr) {
         noteWrite(store_, links_, operation, draft, before, &written_);
         writer_.store(log, &index, entry, place, draft, sharesFragments);
-        answer.version = draft.version;
-        answer.ttlMs = draft.expiresAt == 0 ? 0 : draft.expiresAt - store_.chunkMs();
         return answer;
       }
       bytesGuess = Record::sizeOf(view_, draft);
@@ -258,7 +266,7 @@ Answer Writes::put(const Operation& operation, char* out) {
     if (draft->expiresAt == 0) draft->expiresAt = store_.chunkMs() + operation.ttlMs;
     return true;
   });
-  writer_.endStaging(chain, answer.status == protocol::Status::OK);
+  writer_.endStaging(chain, wasStored(answer));
   writer_.pace();
   return answer;
 }
@@ -295,7 +303,9 @@ Answer Writes::leaseMissing(const Operation& operation, const Answer& miss) {
     return true;
   });
   if (answer.status == protocol::Status::EXISTS) return answer;  // written between the two locks
-  if (answer.status != protocol::Status::NOT_READY && answer.status != protocol::Status::OUT_OF_MEMORY) return answer;
+  const bool hasFailed =
+      answer.status == protocol::Status::NOT_READY || answer.status == protocol::Status::OUT_OF_MEMORY;
+  if (!hasFailed && !answer.isUncached) return answer;
   // No tombstone can be written now. The caller gets its miss with a token that no SET will match.
   Answer unleased = miss;
   unleased.ttlMs = NO_LEASE_MS;
@@ -417,7 +427,7 @@ Answer Writes::appendOnce(const Operation& operation, uint32_t* regionsWanted) {
   const auto guess = static_cast<uint32_t>(operation.key.size() + operation.value.size()) + 64;
   const Answer answer =
       write(operation, guess < view_.payloadBytesMax() ? guess : view_.payloadBytesMax(), false, decide);
-  writer_.endStaging(chain, answer.status == protocol::Status::OK);
+  writer_.endStaging(chain, wasStored(answer));
   return answer;
 }
 

@@ -73,7 +73,7 @@ class Clearing {
   // Whether a forgotten mark may cover an item that another node sent when it had the marks up to `heard`.
   bool mayBeForgotten(const Version& item, const Version& heard) {
     const ClearMark& forgotten = store_.clears().forgotten();
-    return forgotten.epoch != 0 && heard < forgotten.version() && !(forgotten.version() < item);
+    return forgotten.epoch != 0 && heard < forgotten.version() && !(forgotten.version() < view_.asWritten(item));
   }
 
   // Makes a peer of a release without marks drop what it has of these slots, if a clear may have deleted some of it.

@@ -102,7 +102,7 @@ uint64_t Collector::collectItems(const Extract& wanted, uint64_t from, Collected
   uint64_t last = SEGMENT_END;
   const auto add = [&](Index& index, const Entry& entry, const KeyPlace& place) {
     const Record record(view_, entry.offset());
-    if (wanted.sinceMs != 0 && record.version().time >> 16 < wanted.sinceMs) return true;
+    if (wanted.sinceMs != 0 && writtenAtMs(record.version(), clock >> 16) < wanted.sinceMs) return true;
     // A hidden item would spoil a complete copy, from which it would come back (docs/internals/replication.md, rule
     // 66).
     if (store_.isCleared(record) || store_.isHidden(record, place.slot)) return true;

@@ -32,7 +32,8 @@ Applied Intake::merge(const Item& item, uint16_t sender, uint32_t epoch) {
 Applied Intake::accept(Item item, const Arrival& arrival) {
   if (!copies_.slots.isStorable(item.version)) return Applied::NO_MEMORY;
   if (arrival.sender != 0 && item.expiresAt != 0) {
-    const bool isDelete = item.kind == protocol::ItemKind::TOMBSTONE && isOfDelete(item.version, item.expiresAt);
+    const bool isDelete =
+        item.kind == protocol::ItemKind::TOMBSTONE && isOfDelete(item.version, item.expiresAt, store_.chunkMs());
     item.expiresAt = copies_.peers.inOwnTime(item.expiresAt, arrival.sender);
     // The version stays in the sender's time, and isOfDelete() must still know a delete.
     if (isDelete) item.expiresAt = std::max(item.expiresAt, (item.version.time >> 16) + DELETE_LIFE_MS_MIN);
@@ -52,13 +53,27 @@ Applied Intake::accept(Item item, const Arrival& arrival) {
 // Compares a version from another node with the key's present one, or with what is remembered of an absent key
 // (docs/internals/replication.md, rule 11).
 Applied Intake::judge(const Entry& entry, const KeyPlace& place, const Version& version, bool isLeaders) const {
-  if (entry.exists()) return Record(view_, entry.offset()).version() < version ? Applied::APPLIED : Applied::SUPERSEDED;
+  if (entry.exists()) {
+    const Version present = Record(view_, entry.offset()).version();
+    if (!(present < version)) return Applied::SUPERSEDED;
+    // A baseless record says nothing about the versions that the key had before (store/provisional.h).
+    if (!isBaseless(present) || isBaseless(version)) return Applied::APPLIED;
+  }
   const Version ghost = view_.versionGhostsOf(view_.segmentOf(place.slot)).find(place.hash);
   // The leader sends a version again if this node has evicted it too early.
   if (!ghost.isZero() && !(ghost < version) && !(isLeaders && ghost == version)) return Applied::REFUSED_GHOST;
   const Version floor = view_.slots[place.slot].floor();
   if (isLeaders || floor.isZero() || floor < version) return Applied::APPLIED;
   return ForgottenKeys(view_).spares(place.hash, place.slot, version) ? Applied::APPLIED : Applied::REFUSED_GHOST;
+}
+
+// Whether the leader's provisional write takes the place of a version that is not below it. Successors may be equal:
+// when they are saturated, or when two leaders derived them. A baseless item replaces what a clear has covered.
+bool Intake::replacesAnyway(const Item& item, const Entry& entry, const KeyPlace& place) {
+  const Version last = entry.exists() ? Record(view_, entry.offset()).version()
+                                      : view_.versionGhostsOf(view_.segmentOf(place.slot)).find(place.hash);
+  if (isSuccessor(item.version)) return last == item.version;
+  return isBaseless(item.version) && !item.key.empty() && store_.clears().find(item.key, last) != nullptr;
 }
 
 // Tells watchers that a leader took a newer version from another node. A tombstone has no key, so the deleted item
@@ -79,8 +94,8 @@ void Intake::forgetOlder(Index* index, const Entry& entry, const KeyPlace& place
 
 // The tombstone of a fill lease says that the leader has lost an item which this node may still have.
 void Intake::noteTombstone(const Item& tombstone, const Entry& entry, const KeyPlace& place) {
-  const uint64_t atMs = tombstone.version.time >> 16;
-  if (isOfDelete(tombstone.version, tombstone.expiresAt)) return store_.noteDelete(place.hash, atMs);
+  const uint64_t atMs = writtenAtMs(tombstone.version, store_.chunkMs());
+  if (isOfDelete(tombstone.version, tombstone.expiresAt, atMs)) return store_.noteDelete(place.hash, atMs);
   if (!entry.exists() || Record(view_, entry.offset()).kind() != RecordKind::ITEM) return;
   const Record item(view_, entry.offset());
   store_.side().noteRemoval(place.hash, item.isExpired(atMs) ? Removal{Cause::EXPIRED, item.expiresAt(), 0}
@@ -145,10 +160,12 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
         isTombstone ? index.findLiveHash(place.hash, place.slot) : index.find(place.hash, place.slot, item.key);
     if (!entry.exists()) entry = index.findTombstone(place.hash, place.slot);
     // The floor does not keep a note out: one that comes back costs a load, and one that is lost breaks a promise.
-    const bool isWanted = copies_.handOver.isFromLeader(place.slot, arrival) || reserved::isNote(item.key);
+    const bool isLeaders = copies_.handOver.isFromLeader(place.slot, arrival);
+    const bool isWanted = isLeaders || reserved::isNote(item.key);
     // Nor does it keep out a lock for which callers have waited: the lock would get a second holder.
     const bool isAwaited = Coverage(view_).unsureBefore(place.slot) != 0 && reserved::isOfLock(item.key);
     result = judge(entry, place, item.version, isWanted || isAwaited);
+    if (result != Applied::APPLIED && isLeaders && replacesAnyway(item, entry, place)) result = Applied::APPLIED;
     if (result != Applied::APPLIED) break;
     if (isExpiry && !(entry.exists() && Record(view_, entry.offset()).version() == *arrival.base)) {
       result = Applied::NEED_FULL;
@@ -158,7 +175,7 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
     // An item from a node that does not lead may be stale, however young this copy is (docs/internals/replication.md,
     // rule 63).
     if (SlotCoverage* coverage = isWanted ? nullptr : Coverage(view_).find(place.slot))
-      coverage->firstHeldIn = std::min(coverage->firstHeldIn, std::max(item.version.epoch, 1U));
+      coverage->firstHeldIn = std::min(coverage->firstHeldIn, std::max(view_.asWritten(item.version).epoch, 1U));
     Draft draft = draftOf(item, place, entry, chain);
     Log* log = hasRoom ? writer_.logFor(draft) : nullptr;
     if (log != nullptr) {
@@ -168,8 +185,9 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
         view_.header->protectionsLost.fetch_add(1, std::memory_order_relaxed);
       }
       uint64_t& clock = index.segment().clock;
-      clock = std::max(clock, item.version.time);
-      copies_.links.notePassedOn(place.slot, arrival.sender, item.version.time >> 16);
+      const uint64_t atMs = writtenAtMs(item.version, store_.chunkMs());
+      clock = std::max({clock, item.version.time, atMs << 16});
+      copies_.links.notePassedOn(place.slot, arrival.sender, atMs);
       if (isTombstone) noteTombstone(item, entry, place);
       writer_.store(log, &index, entry, place, draft, isExpiry);
       break;

@@ -39,6 +39,7 @@ class Intake {
   Applied acceptFloor(const Item& item, const Arrival& arrival);
   Draft draftOf(const Item& item, const KeyPlace& place, const Entry& entry, const Chain& chain);
   Applied judge(const Entry& entry, const KeyPlace& place, const Version& version, bool isLeaders) const;
+  bool replacesAnyway(const Item& item, const Entry& entry, const KeyPlace& place);
   void noteArrival(const Item& item, const Entry& entry, uint16_t slot);
   void noteTombstone(const Item& tombstone, const Entry& entry, const KeyPlace& place);
   void forgetOlder(Index* index, const Entry& entry, const KeyPlace& place, const Version& version);

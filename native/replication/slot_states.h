@@ -15,9 +15,8 @@ class SlotStates {
   // False: this epoch or a newer one is installed already.
   bool install(const Installation& installation);
   uint32_t installedEpoch() const { return view_.header->epoch.load(std::memory_order_acquire); }
-  // Another node may have installed some epochs earlier than this one, but not a thousand. One that names a later epoch
-  // is broken.
-  bool isPossible(uint32_t epoch) const { return epoch <= uint64_t{installedEpoch()} + 1'000; }
+  // A node that names a later epoch is broken.
+  bool isPossible(uint32_t epoch) const { return epoch <= uint64_t{installedEpoch()} + EPOCHS_AHEAD_MAX; }
   // If a broken node's version were newer than all that will ever be stamped, its key would never change again.
   bool isStorable(const Version& version) const {
     return isPossible(version.epoch) && version.time >> 16 < SINCE_NOTHING;

@@ -52,6 +52,7 @@ Digest WholeSlots::digestStep(uint16_t slot, uint64_t cursor, uint32_t floorEpoc
   const uint16_t local = view_.localSlot(slot);
   const uint32_t segment = view_.segmentOf(local);
   const auto addIfAbove = [&](uint64_t hash, const Version& version) {
+    if (isBaseless(version)) return false;  // it leaves no ghost
     if (std::pair(version.epoch, version.time >> 16) <= std::pair(floorEpoch, floorMs)) return false;
     digest.sum += summandOf(hash, version);
     digest.items++;

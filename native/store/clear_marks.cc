@@ -58,7 +58,8 @@ ClearMark ClearMarks::markOf(const ClearScope& scope, uint32_t epoch, uint64_t t
   return {extend(0, scope.prefix), time, epoch, static_cast<uint16_t>(scope.prefix.size()), scope.spares};
 }
 
-const ClearMark* ClearMarks::find(std::string_view key, const Version& version, uint8_t heeded) {
+const ClearMark* ClearMarks::find(std::string_view key, const Version& stamped, uint8_t heeded) {
+  const Version version = view_.asWritten(stamped);
   if (copy().newest < version) return nullptr;
   const ClearMark* found = nullptr;
   ClearMark wanted;

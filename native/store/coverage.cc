@@ -68,8 +68,9 @@ uint32_t Coverage::readUnsureBefore(uint16_t slot) const {
 // back, and a miss costs only a load.
 bool Coverage::hides(uint16_t slot, std::string_view key, const Version& version) const {
   const uint32_t unsure = unsureBefore(slot);
-  if (version.epoch >= unsure || reserved::isOfLock(key) || reserved::isNote(key)) return false;
-  return version.epoch < (reserved::isOfTags(key) ? view_.slots[slot].epoch : staleBefore(slot));
+  const uint32_t epoch = view_.asWritten(version).epoch;
+  if (epoch >= unsure || reserved::isOfLock(key) || reserved::isNote(key)) return false;
+  return epoch < (reserved::isOfTags(key) ? view_.slots[slot].epoch : staleBefore(slot));
 }
 
 bool Coverage::hides(uint16_t slot, const Record& record) const {
@@ -81,10 +82,11 @@ bool Coverage::hides(uint16_t slot, const Record& record) const {
 }
 
 // The floor keeps its time, because catch-up compares that alone with the time of a missed write. Time 0 is no floor.
+// The time of a baseless floor is recent, and would refuse the items of `epoch` itself.
 void Coverage::raiseFloor(uint16_t slot, uint32_t epoch) const {
   Slot& word = view_.slots[slot];
   ForgottenKeys(view_).end(slot);
-  word.raiseFloor(Version{epoch, std::max<uint64_t>(word.floorTime, 1), 0});
+  word.raiseFloor(Version{epoch, word.floorEpoch == 0 ? 1 : std::max<uint64_t>(word.floorTime, 1), 0});
 }
 
 }  // namespace henge

@@ -131,6 +131,7 @@ constexpr std::array<Traits, 256> makeTraits() {
     row.result = Result::ITEM;
     row.timed = Timed::GET;
     row.change = Change::NONE;
+    row.dependsOnItemIf = 0x10;
   }
   {
     Traits& row = table[0x02];

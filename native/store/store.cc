@@ -172,7 +172,7 @@ void Store::noteDelete(uint64_t hash, uint64_t atMs) {
 // A large value counts as one item of its whole size.
 void Store::noteSampled(const Operation& operation, const Draft& draft) {
   if (draft.kind == RecordKind::TOMBSTONE) {
-    if (isOfDelete(draft.version, draft.expiresAt)) noteDelete(operation.hash, nowMs_);
+    if (isOfDelete(draft.version, draft.expiresAt, nowMs_)) noteDelete(operation.hash, nowMs_);
     return;
   }
   if (reserved::isReserved(operation.key)) return;

@@ -63,7 +63,8 @@ inline bool needsItem(const Operation& operation) {
   return protocol::holds(traitsOf(operation.opcode).usesItemIf, operation.flags);
 }
 
-// Whether the key's present state decides what a write stores. A plain delete only reports that state.
+// Whether the key's present state decides what a write stores. Other writes are blind: a plain delete only reports that
+// state.
 inline bool dependsOnItem(const Operation& write) {
   return protocol::holds(traitsOf(write.opcode).dependsOnItemIf, write.flags);
 }
@@ -100,20 +101,13 @@ inline bool isReport(const Operation& operation) {
   return operation.opcode == protocol::Opcode::GET && purposeOf(operation) >= protocol::Purpose::WAS_INVALIDATED;
 }
 
-// From the time of its version.
-constexpr uint64_t DELETE_LIFE_MS_MIN = 1'800'000;
-
-// Whether a tombstone was left by a delete. That of a fill lease lasts some seconds longer than its loader.
-inline bool isOfDelete(const Version& version, uint64_t expiresAt) {
-  return expiresAt >= (version.time >> 16) + DELETE_LIFE_MS_MIN;
-}
-
 // The result of an operation. The value of a GET has been copied to the caller's buffer.
 struct Answer {
   protocol::Status status = protocol::Status::OK;
   uint8_t hints = 0;
   uint8_t encoding = 0;
   bool wouldChange = false;  // a probe has stopped
+  bool isUncached = false;   // the write is answered, and was not stored (commands/admission.h)
   uint32_t valueBytes = 0;
   // OK: the item's version. VERSION_MISMATCH, EXISTS: the present item's. NOT_FOUND: the key's last known one, or zero.
   Version version;

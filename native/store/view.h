@@ -9,6 +9,7 @@
 #include "hash.h"
 #include "layout.h"
 #include "learner.h"
+#include "provisional.h"
 #include "version_ghosts.h"
 
 namespace henge {
@@ -17,7 +18,7 @@ class SideMemory;
 struct View;
 
 // See forgotten_keys.h.
-void noteForgotten(const View& view, uint64_t hash);
+void noteForgotten(const View& view, uint64_t hash, uint16_t slot, const Version& version);
 
 struct View : Shape {
   char* base = nullptr;
@@ -110,6 +111,8 @@ struct View : Shape {
   }
   // Remembers the version of an item that is about to be removed. What that displaces raises its slot's floor.
   void rememberVersion(uint64_t hash, uint16_t slot, const Version& version) const {
+    // Its ghost would keep no real version out, and might displace one that does.
+    if (isBaseless(version)) return forgetVersion(hash, slot, version);
     const uint32_t segment = segmentOf(slot);
     segments[segment].hasVersionGhosts = 1;
     VersionGhosts::Ghost displaced;
@@ -117,8 +120,11 @@ struct View : Shape {
       forgetVersion(displaced.hash, displaced.slot, displaced.version());
   }
   void forgetVersion(uint64_t hash, uint16_t slot, const Version& version) const {
-    if ((slots[slot].flags & SlotFlag::POSSIBLE_LOSS) != 0) noteForgotten(*this, hash);
+    if ((slots[slot].flags & SlotFlag::POSSIBLE_LOSS) != 0) noteForgotten(*this, hash, slot, version);
     slots[slot].raiseFloor(version);
+  }
+  Version asWritten(const Version& version) const {
+    return isBaseless(version) ? henge::asWritten(version, header->epoch.load(std::memory_order_relaxed)) : version;
   }
 
   PeerSlots* peerSlotsOf(uint32_t segment, uint32_t peer) const {

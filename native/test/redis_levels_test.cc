@@ -1,4 +1,4 @@
-// Redis commands at `--redis-ack quorum` whose replies rest on what their keys had before.
+// Redis commands whose replies or writes rest on what their keys had before.
 #include "support/redis_client.h"
 
 using namespace mesh;
@@ -29,6 +29,59 @@ TEST("while copies are awaited, commands that need the old value fail at once, a
     CHECK(contains(client.ask(command), "are away; it was not applied"));
   CHECK(contains(client.ask("MULTI; INCR k; EXPIRE k 5; EXEC"), "+QUEUED; -EXECABORT"));
   CHECK_TEXT(client.ask("GET k; MSET k 5 new 6; INCR k; DEL other; INCR other"), "100; +OK; :6; :1; :1");
+}
+
+namespace {
+
+// Runs the commands at level one while the copies of epoch 2 are away, and returns the value of the key "{s}k" after
+// they have brought theirs. A script follows if there is one.
+std::string afterDoubt(const char* commands, const char* script = nullptr) {
+  Mesh mesh({2, 2, WriteLevel::ONE, "1 2"});
+  if (script != nullptr) mesh.enableScripts(10'000);
+  RedisClient client(mesh);
+  client.ask("SET {s}k 100; SET {s}old 7; SET elsewhere 8");
+  mesh.install(rows::epochOf(SLOTS, 3, 2, "1 2", false));
+  mesh.copies(1).slots.awaitCopies(EVERY_SLOT, 3);
+  mesh.copies(1).slots.finishTakeOver(3, EVERY_SLOT, SlotFlag::POSSIBLE_LOSS);
+  std::string replies = client.ask(commands);
+  if (script != nullptr) replies += client.call({"EVAL", script, "2", "{s}k", "{s}old"});
+  CHECK(!contains(replies, "-ERR") && !contains(replies, "-EXEC"));
+  CHECK(client.ask("GET {s}k; TTL {s}k") != "100; :-1");
+  Item item;
+  item.key = "{s}k";
+  item.value = "absent";
+  item.version = {2, check::START_MS << 16, 2};
+  mesh.host(1).worker->intake().merge(item, 2, 3);
+  return client.ask("GET {s}k");
+}
+
+}  // namespace
+
+TEST("a command at level one that rests on an old value does not outrank the write that absent copies have") {
+  for (const char* commands :
+       {"INCR {s}k", "APPEND {s}k 0", "EXPIRE {s}k 50", "GETEX {s}k EX 50", "SET {s}k 1 XX", "SET {s}k 1 KEEPTTL",
+        "SET {s}k 1 IFEQ 100 GET", "DELEX {s}k IFEQ 100", "RENAME {s}k {s}new", "RENAME {s}old {s}k",
+        "COPY elsewhere {s}k REPLACE", "MULTI; INCR {s}k; EXPIRE {s}k 50; EXEC",
+        "WATCH {s}old; MULTI; SET {s}k 1; EXEC"})
+    CHECK_TEXT(afterDoubt(commands), "absent");
+}
+
+TEST("a script's write that follows a read loses against absent copies, and a loop of deletes does not") {
+  for (const char* script : {"redis.call('SET', KEYS[1], redis.call('GET', KEYS[2]))",
+                             "redis.call('SET', KEYS[1], redis.call('GETDEL', KEYS[2]))",
+                             "if redis.call('GET', KEYS[1]) then redis.call('DEL', KEYS[1]) end"})
+    CHECK_TEXT(afterDoubt("PING", script), "absent");
+  CHECK_TEXT(afterDoubt("PING", "redis.call('DEL', KEYS[2]) redis.call('DEL', KEYS[1])"), "(nil)");
+}
+
+TEST("a command that only reports what it replaces ends the doubt") {
+  for (const char* commands : {"SET {s}k 1", "SET {s}k 1 GET", "GETSET {s}k 1", "MSET {s}k 1", "DEL {s}k; INCR {s}k",
+                               "MULTI; GET {s}k; SET {s}k 1; EXEC", "MULTI; DEL {s}k; INCR {s}k; EXEC",
+                               "SET {s}new 1; RENAME {s}new {s}k"})
+    CHECK_TEXT(afterDoubt(commands), "1");
+  for (const char* commands :
+       {"DEL {s}old {s}k", "UNLINK {s}k", "GETDEL {s}k", "DELEX {s}k", "MULTI; INCR {s}k; DEL {s}k; EXEC"})
+    CHECK_TEXT(afterDoubt(commands), "(nil)");
 }
 
 TEST_MAIN

@@ -191,7 +191,8 @@ TEST("a stand-in knows which of its writes it has evicted, up to 2,700 keys for 
   const uint64_t mebibytes = view.header->constants.bytes >> 20;
   uint64_t keys = 0;
   const auto knowsAfter = [&](uint64_t keysPerMebibyte) {
-    while (keys < keysPerMebibyte * mebibytes) henge::noteForgotten(view, ++keys * 0x9e37'79b9'7f4a'7c15);
+    while (keys < keysPerMebibyte * mebibytes)
+      henge::noteForgotten(view, ++keys * 0x9e37'79b9'7f4a'7c15, 0, {3, 1, 1});
     return cluster.node(1).copies().slots.knowingForgotten(ALL_SLOTS) == ALL_SLOTS;
   };
   CHECK(knowsAfter(2'700));

@@ -154,7 +154,8 @@ TEST("the tombstones of a delete and of a fill lease differ after the clock was 
   world.set("{a}deleted", "value");
   world.advance(-STEP_MS);
   const auto seemsDeleted = [&](const Answer& answer) {
-    return isOfDelete(answer.version, world.worker->store().chunkMs() + answer.ttlMs);
+    const uint64_t nowMs = world.worker->store().chunkMs();
+    return isOfDelete(answer.version, nowMs + answer.ttlMs, nowMs);
   };
   world.act(Opcode::DELETE, "{a}deleted");
   CHECK(seemsDeleted(world.act(Opcode::GET, "{a}deleted", Flag::LEASE)));

@@ -94,7 +94,10 @@ export interface Traits {
   readonly isConditionalIf: number;
   /** The write goes another way if the key is missing, so eviction counts it as a use of the item. */
   readonly usesItemIf: number;
-  /** The item decides what the write stores, so above level `one` replicas confirm a refusal too. */
+  /**
+   * The key's state decides what the request stores, so it is no blind write. Above level `one` replicas confirm a
+   * refusal too, and at no level does it end a key's doubt (native/store/provisional.h). This column has no default.
+   */
   readonly dependsOnItemIf: number;
 }
 
@@ -107,7 +110,6 @@ const CHANGES_NOTHING = {
   localFlag: 0,
   isConditionalIf: NEVER,
   usesItemIf: NEVER,
-  dependsOnItemIf: NEVER,
 } as const;
 const NEEDS_NO_FEATURE = { feature: 0, needsFeatureIf: NEVER } as const;
 
@@ -121,7 +123,8 @@ function plain<Kind extends Exclude<Word<'RequestKind'>, 'OPERATION' | 'WALK' | 
   feature: number,
 ): Traits & { readonly kind: Kind; readonly change: 'NONE' } {
   const shape = { kind, extrasBytes, key, value, flags: 0, result: 'NONE', timed: undefined } as const;
-  return { ...shape, ...CHANGES_NOTHING, right, feature, needsFeatureIf: feature === 0 ? NEVER : ALWAYS };
+  const needsFeatureIf = feature === 0 ? NEVER : ALWAYS;
+  return { ...shape, ...CHANGES_NOTHING, dependsOnItemIf: NEVER, right, feature, needsFeatureIf };
 }
 
 export const OPCODES = {
@@ -136,6 +139,8 @@ export const OPCODES = {
     result: 'ITEM',
     timed: 'GET',
     ...CHANGES_NOTHING,
+    // The lease of a missing key is a tombstone.
+    dependsOnItemIf: LEASE,
   },
   SET: {
     kind: 'OPERATION',
@@ -273,6 +278,7 @@ export const OPCODES = {
     result: 'NONE',
     timed: 'SCAN',
     ...CHANGES_NOTHING,
+    dependsOnItemIf: NEVER,
   },
   CLEAR: {
     kind: 'WALK',

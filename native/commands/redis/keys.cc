@@ -86,7 +86,8 @@ void dumpKey(Transaction& keys, const Words& words, Results results) {
 void restoreKey(Transaction& keys, const Words& words, Results results) {
   const std::string_view item = words[2];
   if (item.size() < DUMP_HEAD_BYTES) return results.error(Error::SYNTAX);
-  if ((modeOf(words[3]) & CopyMode::REPLACES) == 0 && keys.peek(words[1]).exists()) return results.integer(0);
+  // The item was read from another slot, so this write is not blind. Reading the target in every mode says so.
+  if (keys.peek(words[1]).exists() && (modeOf(words[3]) & CopyMode::REPLACES) == 0) return results.integer(0);
   Held held;
   held.encoding = load<uint8_t>(item.data());
   held.type = collectionOf(held.encoding);

@@ -129,6 +129,12 @@ void set(Transaction& keys, const Words& words, Results results) {
   setWith(keys, words, words[2], options, results);
 }
 
+bool isPlainSet(const Words& words) {
+  Options options;
+  return options.read(words, true) && options.condition.empty() && options.comparison.empty() &&
+         options.expiry != "keepttl";
+}
+
 void setEx(Transaction& keys, const Words& words, Results results) {
   Options options;
   options.expiry = isWord(words[0], "setex") ? "ex" : "px";

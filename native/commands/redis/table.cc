@@ -29,14 +29,17 @@ constexpr Command::Keys ALL{1, -1, 1};
 constexpr Command::Keys PAIRS{1, -1, 2};
 constexpr size_t NAME_BYTES_MAX = 32;
 
+bool always(const Words&) { return true; }
+bool hasKeyOnly(const Words& words) { return words.size() == 2; }
+
 constexpr Command COMMANDS[] = {
     {"get", 2, R, ONE, get},
-    {"set", -3, W, ONE, set},
+    {"set", -3, W, ONE, set, nullptr, Split::NONE, isPlainSet},
     {"setnx", 3, W, ONE, msetNx},
     {"setex", 4, W, ONE, setEx},
     {"psetex", 4, W, ONE, setEx},
-    {"getset", 3, R | W, ONE, getSet},
-    {"getdel", 2, R | W, ONE, getDel},
+    {"getset", 3, R | W, ONE, getSet, nullptr, Split::NONE, always},
+    {"getdel", 2, R | W, ONE, getDel, nullptr, Split::NONE, always},
     {"getex", -2, R | W, ONE, getEx},
     {"mget", -2, R, ALL, mget, nullptr, Split::LIST},
     {"mset", -3, W, PAIRS, mset, nullptr, Split::OK},
@@ -51,10 +54,10 @@ constexpr Command COMMANDS[] = {
     {"incrby", 3, W, ONE, increment},
     {"decrby", 3, W, ONE, increment},
     {"incrbyfloat", 3, W, ONE, incrByFloat},
-    {"delex", -2, R | W, ONE, delEx},
+    {"delex", -2, R | W, ONE, delEx, nullptr, Split::NONE, hasKeyOnly},
 
-    {"del", -2, W, ALL, del, nullptr, Split::SUM},
-    {"unlink", -2, W, ALL, del, nullptr, Split::SUM},
+    {"del", -2, W, ALL, del, nullptr, Split::SUM, always},
+    {"unlink", -2, W, ALL, del, nullptr, Split::SUM, always},
     {"exists", -2, R, ALL, exists, nullptr, Split::SUM},
     {"touch", -2, R, ALL, exists, nullptr, Split::SUM},
     {"type", 2, R, ONE, type},

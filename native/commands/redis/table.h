@@ -25,7 +25,11 @@ struct Command {
   void (*run)(Transaction&, const Words&, Results) = nullptr;  // on the leader
   void (*plan)(Call&) = nullptr;                               // on the entry
   Split split = Split::NONE;
+  // Whether it reads only to report what it replaces. Any other write that follows a read rests on it, and so cannot
+  // end a key's doubt (store/provisional.h).
+  bool (*isBlindIf)(const Words&) = nullptr;
 
+  bool isBlind(const Words& words) const { return isBlindIf != nullptr && isBlindIf(words); }
   bool isWrite() const { return (roles & protocol::UserRole::WRITE) != 0; }
   bool isForNodes() const { return name[0] == '.'; }
   // It is run by Scripts, on the leader.

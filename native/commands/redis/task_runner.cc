@@ -279,6 +279,7 @@ bool TaskRunner::beginCommand(Attempt& attempt, Words& words) {
   attempt.command = command;
   attempt.keys.keepsSortedSetsSmall = keepsSortedSetsSmall_;
   attempt.keys.beginCommand(readingOf(*command));
+  attempt.keys.beginIndependent(command->isBlind(words));
   attempt.keys.setDeleting(command->run == del);
   if (command->isWrite() && level_ != WriteLevel::ONE) attempt.keys.requireVotes();
   if (command->isWrite()) attempt.timed = command->run == del ? Timed::DELETE : Timed::SET;

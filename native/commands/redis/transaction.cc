@@ -64,7 +64,15 @@ Transaction::Key& Transaction::read(std::string_view name, bool wantsValue) {
   Key& key = find(name);
   if (status_ == Status::OK && !(wantsValue ? key.isLoaded : key.isKnown)) fetch(&key, wantsValue);
   if (reading_ == Reading::READ && status_ == Status::OK) (key.held.exists() ? key.hits : key.misses)++;
+  if (!key.isOverwritten) (reads_.isReporting ? reads_.hasReported : reads_.hasDecided) = true;
   return key;
+}
+
+// A script that deletes keys in a loop learns a count from each DEL. That must not make its next delete provisional.
+void Transaction::noteChange(Key* key, Opcode opcode) const {
+  const bool followsReport = reads_.hasScriptSeenReport && opcode != Opcode::DELETE;
+  key->isOverwritten = key->isOverwritten || !(reads_.hasDecided || reads_.hasWatched || followsReport);
+  key->operation.opcode = opcode;
 }
 
 void Transaction::reportReads() const {
@@ -120,7 +128,7 @@ Status Transaction::copyFetched(std::string_view name, size_t bytesMax, ItemCopy
 
 std::string Transaction::watch(std::string_view name) {
   Key& key = read(name, false);
-  key.isWatched = true;
+  key.isWatched = reads_.hasWatched = true;
   const Seen seen = key.seen.value_or(Seen());
   std::string token(protocol::VERSION_BYTES, 0);
   storeVersion(token.data(), seen.version, seen.exists ? 1 : 0);
@@ -139,7 +147,7 @@ void Transaction::put(std::string_view name, Held held) {
   grow(held.bytes.size());
   key.held = std::move(held);
   key.isKnown = key.isLoaded = true;
-  key.operation.opcode = Opcode::SET;
+  noteChange(&key, Opcode::SET);
 }
 
 // A command that reads and writes has counted its read by now.
@@ -165,7 +173,7 @@ void Transaction::remove(std::string_view name) {
   if (key.misses > 0 && key.cause == Cause::ABSENT) key.cause = worker_.readCounter().findCause(key.operation);
   key.held = Held();
   key.isKnown = key.isLoaded = true;
-  key.operation.opcode = Opcode::DELETE;
+  noteChange(&key, Opcode::DELETE);
   key.operation.isInvalidation = true;
 }
 
@@ -231,6 +239,7 @@ std::vector<Change> Transaction::changes() {
     change.isProtected = key.held.isProtected;
     change.expected = key.seen;
     change.isWatched = key.isWatched;
+    change.dependsOnReads = !key.isOverwritten;
     change.isDecisive = requiresVotes_ && key.isDecisive;
     if (key.operation.opcode != Opcode::SET) continue;
     std::string& bytes = key.held.bytes;

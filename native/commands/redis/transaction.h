@@ -52,6 +52,13 @@ class Transaction {
   // all keys change no figure.
   enum class Reading : uint8_t { READ, FOR_WRITE, LOOK };
   void beginCommand(Reading reading) { reading_ = reading; }
+  // A write is blind unless a read may have decided it: one of its own command, of its script so far, or of a WATCH.
+  // With `isReporting`, the next command's reads only give its result (table.h).
+  void beginIndependent(bool isReporting) { reads_ = {isReporting, false, false, false, reads_.hasWatched}; }
+  void beginInScript(bool isReporting) {
+    reads_.isReporting = isReporting;
+    reads_.hasScriptSeenReport = reads_.hasReported;
+  }
   // Whether the next command's reads serve only to count the keys that it deletes.
   void setDeleting(bool isDeleting) { isDeleting_ = isDeleting; }
   // The task writes above level `one`, so replicas must also confirm the keys that it has only read.
@@ -140,10 +147,18 @@ class Transaction {
     bool isLoaded = false;  // with its bytes
     bool isWatched = false;
     bool isDecisive = false;
+    bool isOverwritten = false;  // by a blind write, so nothing is left of its state in the store
     Cause cause = Cause::ABSENT;  // of an item that is there and not shown, or of a miss before a delete
     uint32_t memoryBytes = 0;
     uint32_t hits = 0;
     uint32_t misses = 0;
+  };
+  struct Reads {
+    bool isReporting = false;
+    bool hasDecided = false;
+    bool hasReported = false;
+    bool hasScriptSeenReport = false;
+    bool hasWatched = false;
   };
   struct Loop {
     size_t visited = 0;
@@ -153,6 +168,7 @@ class Transaction {
 
   Key& find(std::string_view key);
   Key& read(std::string_view key, bool wantsValue);
+  void noteChange(Key* key, protocol::Opcode opcode) const;
   void fetch(Key* key, bool wantsValue);
   protocol::Status copyFetched(std::string_view key, size_t bytesMax, ItemCopy* copy) const;
 
@@ -167,6 +183,7 @@ class Transaction {
   uint64_t steps_ = 0;
   size_t loadedBytes_ = 0;
   Reading reading_ = Reading::FOR_WRITE;
+  Reads reads_;
   Loop loop_;
   bool isPaused_ = false;
   bool isDeleting_ = false;
