@@ -31,10 +31,13 @@ export const EXCUSES = {
     sentence: 'Henge is a cache, so at every level eviction can turn a key into a miss.',
   },
   writeAtOne: {
-    passes: 'a lost write at `one` from before the end of a fault',
+    passes: 'a lost write at `one`, if its leader died or was cut off, or a majority of its copies was away',
     sentence: 'By default, a failover can lose the last writes that the dead node acknowledged.',
   },
-  nearestRead: { passes: 'an old value at `nearest`', sentence: 'It lags behind the leader' },
+  nearestRead: {
+    passes: 'an old value at `nearest`, for 2 s and the skew of the clocks',
+    sentence: "It lags behind the leader by at most 2 s, plus the skew of the nodes' clocks",
+  },
   degradedRead: { passes: 'a degraded read without a write at `one`', sentence: 'It may lack a write at `one`.' },
   isolatedRead: {
     passes: 'an old value below `quorum`, while a copy is cut off',

@@ -90,6 +90,7 @@ const NOTICE_MS = 2_000;
 const HEAL_MS = 15_000;
 /** How long after the cut an isolated node may still acknowledge writes at `one` (docs/concepts/guarantees.md). */
 const ISOLATED_MS = 5_000;
+const NEAREST_LAG_MS_MAX = 2_000;
 
 export class Costs {
   readonly excuses = new Excuses();
@@ -112,6 +113,22 @@ export class Costs {
   /** Excuses a read that lacks a write, if the read is below `quorum` and the write's copies may all be absent. */
   excusesOld(read: Span & { readonly level?: string }): boolean {
     return this.excuses.allow('absentQuorum', read.level !== 'quorum' && this.has('outage', read));
+  }
+
+  /** Excuses an invalidated value. Absent copies cost only misses, but one that is cut off serves old markers. */
+  excusesTagged(read: Span & { readonly level?: string }): boolean {
+    const isCutOff = this.has('outage', read) && this.mayBeIsolated(read);
+    return this.excuses.allow('isolatedRead', read.level !== 'quorum' && isCutOff);
+  }
+
+  /** Whether a read at `nearest` may still lack the write. Two clocks may be off in opposite directions. */
+  isWithinLag(write: Span, read: Span): boolean {
+    return read.beganMs - write.endedMs <= NEAREST_LAG_MS_MAX + 2 * this.circumstances.skewMs;
+  }
+
+  /** Whether a node that was cut off or paused may have answered the read. */
+  mayBeIsolated(read: Span): boolean {
+    return (['division', 'isolation', 'silence'] as const).some((harm) => this.has(harm, read));
   }
 
   /** Whether a fault of this kind lasted during the span, or ended just before it. */

@@ -99,9 +99,11 @@ function mayLack(
   { level, staleMsMax = 0, costs }: RegisterHistory & { readonly costs: Costs },
 ): boolean {
   const { excuses } = costs;
+  const isNearest = read.level === 'nearest' && !read.isFinal;
   return (
     excuses.allow('nearCache', write.endedMs + staleMsMax >= read.beganMs) ||
-    excuses.allow('nearestRead', read.level === 'nearest' && !read.isFinal) ||
+    excuses.allow('nearestRead', isNearest && costs.isWithinLag(write, read)) ||
+    excuses.allow('isolatedRead', isNearest && costs.mayBeIsolated(read)) ||
     excuses.allow('writeAtOne', level === 'one' && costs.mayLose(write)) ||
     excuses.allow('degradedRead', level === 'one' && read.isDegraded && costs.mayLag(write, read)) ||
     (!read.isFinal && costs.excusesOld(read))

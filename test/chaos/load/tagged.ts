@@ -57,7 +57,9 @@ export class Tagged implements Part {
   }
 
   judge(costs: Costs): Finding[] {
-    const revivals = revivalsOf(this.#hits, this.#invalidations, TICK_MS).filter(({ hit }) => !costs.excusesOld(hit));
+    const revivals = revivalsOf(this.#hits, this.#invalidations, TICK_MS).filter(
+      ({ hit }) => !costs.excusesTagged(hit),
+    );
     const findings = revivals.map((revival): Finding => {
       return { promise: 'invalidated', key: revival.hit.key, story: describeRevival(revival, timeOfDay) };
     });

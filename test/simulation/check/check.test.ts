@@ -230,10 +230,27 @@ describe('a destroyed quorum', () => {
   });
 });
 
-it('a fault excuses only the writes at `one` from before its end', () => {
-  const facts = factsWith({ troublesOf: () => [{ beganMs: 2, endedMs: 5 }] });
-  expect(checkLevelOne([A, miss(6)], facts)).toEqual([]);
-  expect(checkLevelOne([B, miss(12)], facts)).toHaveLength(1);
+describe('a key at `one`', () => {
+  const during = () => [{ beganMs: 2, endedMs: 5 }];
+
+  it('loses only the writes from before the end of a failover', () => {
+    const facts = factsWith({ failoversOf: during });
+    expect(checkLevelOne([A, miss(6)], facts)).toEqual([]);
+    expect(checkLevelOne([B, miss(12)], facts)).toHaveLength(1);
+  });
+
+  it('keeps its writes through any other fault', () => {
+    expect(checkLevelOne([A, miss(6)], factsWith({ troublesOf: during }))).toHaveLength(1);
+  });
+
+  it('may be old in a degraded read, if the leader is out of reach', () => {
+    const old = get('a', 12, 13, '01');
+    const degraded: Read = { ...old, isDegraded: true };
+    expect(checkLevelOne([A, B, degraded], factsWith({ lacksLeader: true }))).toEqual([]);
+    expect(checkLevelOne([A, B, { ...degraded, wasCutOff: true }], factsWith())).toEqual([]);
+    expect(checkLevelOne([A, B, degraded], factsWith({ lacksCopy: true }))).not.toEqual([]);
+    expect(checkLevelOne([A, B, old], factsWith({ lacksLeader: true }))).not.toEqual([]);
+  });
 });
 
 describe('the checker of failures', () => {

@@ -44,6 +44,15 @@ it('a destroyed quorum excuses only the writes and deletes before it', () => {
   expect([5, 10].map((ms) => judge([set(0), effect(ms, { erases: 'key' })], ['t'], facts).length)).toEqual([0, 1]);
 });
 
+it.each([
+  ['write', [set(5, { isDurable: false })], []],
+  ['delete', [set(0), effect(5, { erases: 'key', isDurable: false })], ['t']],
+])('a failover excuses a lost %s at `one`, and no other fault does', (_, effects, tokens) => {
+  const during = () => [{ beganMs: 8, endedMs: 9 }];
+  expect(judge(effects, tokens, factsWith({ failoversOf: during }))).toEqual([]);
+  expect(judge(effects, tokens, factsWith({ troublesOf: during }))).toHaveLength(1);
+});
+
 it('the workload has every Redis command that writes or deletes', () => {
   const table = readFileSync('native/commands/redis/table.cc', 'utf8');
   const writing = [...table.matchAll(/^ +\{"(\w+)", -?\d+, (?:R \| )?W,/gm)].map(([, name]) => name?.toUpperCase());

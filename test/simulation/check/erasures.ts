@@ -6,7 +6,7 @@
  * - An acknowledged token stays until something may have erased it.
  * - A token whose write surely failed is never seen.
  */
-import { type Facts, isTroubled, mayBeEvicted, mayBeLost } from './facts.js';
+import { type Facts, hasFailover, mayBeEvicted, mayBeLost } from './facts.js';
 import type { Complaint, Span } from './history.js';
 
 export interface Effect extends Span {
@@ -89,9 +89,9 @@ const mayBeUndone = (effect: Effect, sighting: Sighting, facts: Facts): boolean 
   mayBeUnreplicated(effect, sighting, facts) ||
   mayBeLost(facts, sighting.key, { beganMs: effect.beganMs, endedMs: sighting.endedMs });
 
-/** Whether the effect was at `one`, and a fault of its copies may have kept it from the next leader. */
+/** Whether the effect was at `one`, and a failover may have kept it from the next leader. */
 function mayBeUnreplicated({ isDurable, beganMs }: Effect, { key, endedMs }: Sighting, facts: Facts): boolean {
-  return facts.excuses.allow('writeAtOne', !isDurable && isTroubled(facts, key, { beganMs, endedMs }));
+  return facts.excuses.allow('writeAtOne', !isDurable && hasFailover(facts, key, { beganMs, endedMs }));
 }
 
 /** An operation of unknown outcome may take effect at any later time, so it is before nothing. */

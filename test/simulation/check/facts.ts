@@ -14,6 +14,10 @@ export interface Condition {
   /** A node through which clients send their calls had a fault. */
   readonly lacksEntry: boolean;
   readonly hasSlowCopy?: boolean;
+  /** A node with a copy was cut off from other nodes. */
+  readonly hasIsolatedCopy?: boolean;
+  /** The largest difference between two nodes' clocks so far. */
+  readonly skewMs?: number;
 }
 
 export interface Facts {
@@ -25,6 +29,8 @@ export interface Facts {
   troublesOf(key: string): readonly Span[];
   /** Those of them in which the key had no replica, if Henge has reported a possible loss. */
   lapsesOf(key: string): readonly Span[];
+  /** The times in which the key's leader died or was cut off, or a majority of its copies was away. */
+  failoversOf(key: string): readonly Span[];
   /** `countsSlowness`: as if the nodes that are too slow for a deadline had faults. */
   conditionOf(key: string, span: Span, countsSlowness?: boolean): Condition;
 }
@@ -40,6 +46,9 @@ export function mayBeLost(facts: Facts, key: string, { beganMs, endedMs }: Span)
 
 export const isTroubled = (facts: Facts, key: string, span: Span): boolean => meets(facts.troublesOf(key), span);
 
+/** Whether a write at `one` that began at the span's beginning may be gone at its end. */
+export const hasFailover = (facts: Facts, key: string, span: Span): boolean => meets(facts.failoversOf(key), span);
+
 const meets = (spans: readonly Span[], span: Span): boolean =>
   spans.some(({ beganMs, endedMs }) => beganMs <= span.endedMs && endedMs >= span.beganMs);
 
@@ -52,6 +61,7 @@ export const factsWith = (given: Partial<Facts & Condition> = {}): Facts => ({
   lossesOf: () => [],
   troublesOf: () => [],
   lapsesOf: () => [],
+  failoversOf: () => [],
   conditionOf: () => ({
     ...{ lacksLeader: false, lacksQuorum: false, lacksCopy: false },
     ...{ isQuorumAbsent: false, hasChangedLeader: false, lacksEntry: false },

@@ -3,14 +3,12 @@
  * not the code's own constants. slow/story.ts demands what it must do.
  */
 import type { EpochRecord } from '../../../src/cluster/index.js';
-import { type Facts, isTroubled, mayBeEvicted } from './facts.js';
-import { byKey, type Complaint, describeOperation, type Operation, type Span, type Write } from './history.js';
+import type { Complaint, Span } from './history.js';
 
 /** A node must be well for so long after its first demotion, and twice as long after each further one. */
 export const WELL_MS = 10_000;
 /** A link's delay is taken from the samples of this time, so a shorter impairment may go unnoticed. */
 const SAMPLES_MS = 4_000;
-const LAG_MS_MAX = 2_000;
 
 /** From the epoch in which the node's hand-over begins, until it leads again. */
 export interface Demotion {
@@ -51,28 +49,5 @@ export function checkBackOff(demotions: readonly Demotion[], slowSpans: readonly
     const wellMs = endedMs - Math.max(beganMs, ...noticed.map((span) => span.endedMs));
     if (!Number.isFinite(endedMs) || wellMs >= WELL_MS * 2 ** earlier) return [];
     return `${name} led again when it was well for ${wellMs.toFixed(0)} ms, after ${earlier + 1} demotions`;
-  });
-}
-
-/**
- * A read at `nearest` lacks no write that was acknowledged over 2 s before it. Versions follow the fastest clock, so
- * the clocks' skew comes on top. For keys without deletes.
- */
-export function checkLag(operations: readonly Operation[], facts: Facts, skewMs = 0): Complaint[] {
-  return [...byKey(operations)].flatMap(([key, list]) => {
-    const writes = list.filter((one): one is Write => one.kind === 'set');
-    return list.flatMap((read) => {
-      if (read.kind !== 'get' || read.level !== 'nearest' || read.outcome !== 'ok') return [];
-      const source = writes.find(({ value }) => value === read.value);
-      if (source === undefined && read.value !== undefined) return `nobody wrote ${describeOperation(read)}`;
-      // A write of unknown outcome has no version, and may have run at any time.
-      const found = source === undefined ? '' : (read.version ?? source.version);
-      const lacked = writes.findLast(
-        ({ version = '', endedMs }) => version > (found ?? version) && endedMs + LAG_MS_MAX + skewMs < read.beganMs,
-      );
-      if (lacked === undefined || (source === undefined && mayBeEvicted(facts))) return [];
-      if (facts.excuses.allow('writeAtOne', isTroubled(facts, key, { ...read, beganMs: lacked.beganMs }))) return [];
-      return `a copy lags beyond the bound: ${describeOperation(read)} after ${describeOperation(lacked)}`;
-    });
   });
 }

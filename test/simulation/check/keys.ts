@@ -6,6 +6,7 @@
 import { checkCounters } from './counters.js';
 import { type Facts, mayBeEvicted } from './facts.js';
 import { byKey, type Complaint, type Operation, type Span } from './history.js';
+import { checkLag } from './lag.js';
 import { checkMisses } from './misses.js';
 import { checkRefusals } from './refusals.js';
 import { checkVersions } from './versions.js';
@@ -14,7 +15,7 @@ import { checkZones } from './zones.js';
 /** For keys that are written at `quorum` or `all`, and read at `quorum`. */
 export function checkLinearizable(operations: readonly Operation[], facts: Facts): Complaint[] {
   return [...byKey(operations)].flatMap(([key, list]) => {
-    const losses = facts.lossesOf(key).map((atMs) => ({ beganMs: atMs, endedMs: atMs }));
+    const losses = lossesOf(key, facts);
     if (checkKey(list, facts).length === 0) return [];
     if (facts.excuses.allow('destroyedQuorum', checkBetween(losses, list, facts).length === 0)) return [];
     const left = checkBetween([...losses, ...facts.lapsesOf(key)], list, facts);
@@ -22,21 +23,30 @@ export function checkLinearizable(operations: readonly Operation[], facts: Facts
   });
 }
 
-/** Keys at `one` are linearizable at their leaders between the faults of their copies. */
+/** Keys at `one` are linearizable at their leaders between failovers, and their replicas lag within a bound. */
 export function checkLevelOne(operations: readonly Operation[], facts: Facts): Complaint[] {
-  return [...byKey(operations)].flatMap(([key, list]) => {
-    if (checkKey(list, facts).length === 0) return [];
-    const atLeader = list.filter(({ level }) => level !== 'nearest');
-    if (facts.excuses.allow('nearestRead', checkKey(atLeader, facts).length === 0)) return [];
-    // A client gives up a leader that misses its deadlines.
-    const isDetour = (one: Operation): boolean =>
-      one.kind === 'get' && one.isDegraded === true && facts.conditionOf(key, one).hasSlowCopy === true;
-    const answered = atLeader.filter((one) => !isDetour(one));
-    if (facts.excuses.allow('degradedRead', checkKey(answered, facts).length === 0)) return [];
-    const left = checkBetween(facts.troublesOf(key), answered, facts);
-    return facts.excuses.allow('writeAtOne', left.length === 0) ? [] : left;
-  });
+  const atLeaders = byKey(operations.filter(({ level }) => level !== 'nearest'));
+  return [...checkLag(operations, facts), ...[...atLeaders].flatMap(([key, list]) => checkAtLeader(key, list, facts))];
 }
+
+function checkAtLeader(key: string, list: readonly Operation[], facts: Facts): Complaint[] {
+  if (checkKey(list, facts).length === 0) return [];
+  const answered = list.filter((one) => !isDegraded(one, facts));
+  if (facts.excuses.allow('degradedRead', checkKey(answered, facts).length === 0)) return [];
+  const left = checkBetween([...facts.failoversOf(key), ...lossesOf(key, facts)], answered, facts);
+  return facts.excuses.allow('writeAtOne', left.length === 0) ? [] : left;
+}
+
+/** A client gives up a leader that is out of its reach or misses its deadlines. A miss does not say who answered. */
+function isDegraded(read: Operation, facts: Facts): boolean {
+  if (read.kind !== 'get' || (read.isDegraded !== true && read.value !== undefined)) return false;
+  const { lacksLeader, lacksEntry, hasSlowCopy } = facts.conditionOf(read.key, read);
+  if (lacksLeader || lacksEntry || read.wasCutOff) return true;
+  return read.isDegraded === true && (hasSlowCopy === true || read.wasPaused === true);
+}
+
+const lossesOf = (key: string, facts: Facts): Span[] =>
+  facts.lossesOf(key).map((atMs) => ({ beganMs: atMs, endedMs: atMs }));
 
 const checkKey = (list: readonly Operation[], facts: Facts): Complaint[] => [
   ...checkVersions(list),

@@ -43,6 +43,8 @@ test.for<[string, boolean, Partial<Hit>, Partial<Change>, Partial<LinkVersion>]>
   ['such a change once that node is back', true, { beganMs: QUIET_MS }, { isAlone: true }, {}],
   ['such a change in a lost memory', false, { beganMs: QUIET_MS }, { isAlone: true, mayBeLost: true }, {}],
   ['a read from a node that is cut off', false, { isInDoubt: true }, {}, {}],
+  ['an old value while its quorum is absent', false, { isQuorumAbsent: true }, {}, {}],
+  ['a value of the tag while its quorum is absent', true, { isQuorumAbsent: true }, TAG, {}],
   ['a change before a loss', false, { lostAtMs: 200 }, {}, {}],
   ['a change after a loss', true, { lostAtMs: 90 }, {}, {}],
   ['a reported loss after all faults', true, { lostAtMs: 200, beganMs: QUIET_MS }, {}, {}],

@@ -25,7 +25,7 @@ export interface Change {
   readonly endedMs: number;
   /** A node may have acknowledged it below `quorum` without reaching its replicas. */
   readonly isAlone: boolean;
-  /** It was alone, and its region lost a memory or gave a member up afterwards. */
+  /** It was alone. Afterwards its leader failed over, and its region lost a memory or gave a member up. */
   readonly mayBeLost: boolean;
 }
 
@@ -43,7 +43,7 @@ export interface Hit {
   readonly mayBeStale: boolean;
   /** The read is not at `quorum`, and a node that was cut off still answered for the key or its markers. */
   readonly isInDoubt: boolean;
-  /** The read is not at `quorum`, and a quorum of the copies of the key or its markers was absent. */
+  /** The read is not at `quorum`, and a quorum of the copies of the key was absent. */
   readonly isQuorumAbsent: boolean;
   /** When the world last destroyed such a quorum before the read; -Infinity if it never did. */
   readonly lostAtMs: number;
@@ -139,7 +139,7 @@ function isExcused(change: Change, hit: Hit, { excuses, isQuiet }: { excuses: Ex
   return (
     excuses.allow('regionLag', change.isAlone) ||
     excuses.allow('isolatedRead', hit.isInDoubt) ||
-    excuses.allow('absentQuorum', hit.isQuorumAbsent) ||
+    excuses.allow('absentQuorum', change.kind !== 'tag' && hit.isQuorumAbsent) ||
     excuses.allow('destroyedQuorum', change.beganMs <= hit.lostAtMs)
   );
 }

@@ -5,7 +5,7 @@
  * - **A node that is cut off answers.** The read is not at `quorum`. When it began, a node had missed the epoch that
  *   took the tag's markers from it. This is the same under `serve` and `fence`, since a fenced node answers reads.
  * - **Too many copies are lost.** The world has destroyed a quorum of the copies of the tag's marker, of its group's
- *   marker, or of the clock since the invalidation. For a read below `quorum` it is enough that they are absent.
+ *   marker, or of the clock since the invalidation. Copies that are only away may cost a miss, and no more.
  * - **The invalidation is unconfirmed.** Too few copies were there for a quorum, and the client has emitted the event.
  */
 import { checkEntries, type SeenEntry } from './entries.js';
@@ -45,11 +45,7 @@ export function checkTags(
   const isExcused = (hit: TagHit, { tag, beganMs, isConfirmed }: TagInvalidation): boolean =>
     excuses.allow('unconfirmedInvalidation', !isConfirmed) ||
     excuses.allow('isolatedRead', hit.inDoubt.includes(tag)) ||
-    keysOf(tag).some(
-      (key) =>
-        mayBeLost(facts, key, { beganMs, endedMs: hit.endedMs }) ||
-        excuses.allow('absentQuorum', hit.level !== 'quorum' && facts.conditionOf(key, hit).isQuorumAbsent),
-    );
+    keysOf(tag).some((key) => mayBeLost(facts, key, { beganMs, endedMs: hit.endedMs }));
   const broken = revivalsOf(hits, invalidations, EXPIRY_SLACK_MS).filter(
     ({ hit, invalidation }) => !isExcused(hit, invalidation),
   );

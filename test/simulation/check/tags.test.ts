@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { factsWith } from './facts.js';
+import { checkTags, type TagHit } from './tag-faults.js';
 import { type Hit, type Invalidation, revivalsOf } from './tags.js';
 
 const SLACK_MS = 5;
@@ -17,4 +19,14 @@ test.for<[string, boolean, Partial<Hit>, Partial<Invalidation>]>([
 ])('%s breaks the promise of tags: %s', ([, isBroken, hit, invalidation]) => {
   const revivals = revivalsOf([{ ...HIT, ...hit }], [{ ...INVALIDATION, ...invalidation }], SLACK_MS);
   expect(revivals).toHaveLength(Number(isBroken));
+});
+
+test.for<[string, boolean, Partial<TagHit>, Parameters<typeof factsWith>[0]]>([
+  ['a quorum that is only away', false, {}, { isQuorumAbsent: true }],
+  ['a destroyed quorum', true, {}, { lossesOf: () => [20] }],
+  ['a node that is cut off', true, { inDoubt: ['b'] }, {}],
+])('%s excuses an invalidated value: %s', ([, isExcused, hit, given]) => {
+  const hits: TagHit[] = [{ ...HIT, level: 'primary', endedMs: 22, inDoubt: [], ...hit }];
+  const history = { hits, invalidations: [{ ...INVALIDATION, isConfirmed: true }], entries: [] };
+  expect(checkTags(history, (tag) => [tag], factsWith(given)).problems).toHaveLength(isExcused ? 0 : 1);
 });

@@ -9,6 +9,7 @@ import type { AckLevel, Henge, Keyspace } from '../../../src/client/index.js';
 import { clockKey, groupKey, tagKey } from '../../../src/client/tags/markers.js';
 import { SlotState } from '../../../src/store/index.js';
 import type { Change, Hit, KeyInRegion } from '../check/regions.js';
+import { SLOTS } from '../world/node.js';
 import type { Random } from '../world/random.js';
 import { RedisClient } from '../world/redis-client.js';
 import { slotInWorld, slotsInDoubt } from '../world/tag-keys.js';
@@ -55,6 +56,8 @@ const spaceOf = (cache: Henge, { scope }: Row): Keyspace =>
 
 const slotsOf = ({ scope, key, tags }: Row): number[] =>
   [key, ...tags.flatMap((tag) => [tagKey(scope, tag), groupKey(scope, tag), clockKey(scope)])].map(slotInWorld);
+
+const hasKey = ({ kind }: Pick<Change, 'kind'>): boolean => kind === 'set' || kind === 'change';
 
 /** The calls and results of the applications in all regions. */
 export class Records {
@@ -192,9 +195,9 @@ export class Workload {
     const load = value === undefined ? undefined : this.records.loads[Number.parseInt(value, 10)];
     if (load === undefined || load.loadedMs >= beganMs) return;
     const span = { beganMs, endedMs: this.#nowMs };
+    const home = slotInWorld(row.key);
     const isQuorumAbsent =
-      !isSure &&
-      slots.some((slot) => world.damage.isReported(slot) && world.troubles.conditionOf(slot, span).isQuorumAbsent);
+      !isSure && world.damage.isReported(home) && world.troubles.conditionOf(home, span).isQuorumAbsent;
     const lostAtMs = Math.max(...slots.flatMap((slot) => world.damage.lossesOf(slot)));
     this.records.hits.push({ region, ...row, call, ...load, beganMs, mayBeStale, isInDoubt, isQuorumAbsent, lostAtMs });
   }
@@ -261,16 +264,19 @@ export class Workload {
     this.records.changes.push({
       ...{ region, staleForMs: 0, ...what, beganMs, endedMs, isAlone },
       get mayBeLost() {
-        return isAlone && !(world.keptMemoriesSince(beganMs) && world.keptMembersSince(beganMs));
+        if (!isAlone || (world.keptMemoriesSince(beganMs) && world.keptMembersSince(beganMs))) return false;
+        const slots = hasKey(what) ? [slotInWorld(what.name)] : Array.from({ length: SLOTS }, (_, slot) => slot);
+        return slots.some((slot) => world.troubles.failoversOf(slot).some((span) => span.endedMs >= beganMs));
       },
     });
   }
 
   /** Whether a node that may have acknowledged the change has too few links for a majority. */
-  #isLeaderAlone({ kind, name }: Pick<Change, 'kind' | 'name'>): boolean {
+  #isLeaderAlone(what: Pick<Change, 'kind' | 'name'>): boolean {
     const { nodes, view } = this.region.world;
-    const hasKey = kind === 'set' || kind === 'change';
-    const leaders = nodes.filter((node) => !hasKey || node.states()[slotInWorld(name)] === SlotState.PRIMARY);
+    const leaders = nodes.filter(
+      (node) => !hasKey(what) || node.states()[slotInWorld(what.name)] === SlotState.PRIMARY,
+    );
     return leaders.some(({ workers }) => workers.some(({ isDead, links }) => !isDead && links < view.rf >> 1));
   }
 

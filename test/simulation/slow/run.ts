@@ -2,7 +2,8 @@
  * One run with a slow node. It lasts ten times as long as a usual run, with the daemon's own times and with fewer
  * calls in a second. Slowness is no fault to the usual checkers, so it excuses no wrong result.
  */
-import { checkAbsences, checkBackOff, checkCulprits, checkLag } from '../check/health.js';
+import { checkAbsences, checkBackOff, checkCulprits } from '../check/health.js';
+import { checkLag } from '../check/lag.js';
 import { checkStops } from '../check/stops.js';
 import { DEADLINE_MS, judge, makeClients, type RunResult, START_MS, settle, together } from '../run.js';
 import { replaceTimers } from '../world/application.js';
@@ -71,10 +72,9 @@ async function play(world: World, plot: Plot): Promise<Pick<RunResult, 'problems
   work.stop();
   await settle(world, work);
   const history = [...workload.history, ...flood.history];
-  const skewMs = 2 * (plot.world.clockOffsetMsMax + plot.world.clockDriftMax * stage.nowMs);
   const problems = [
     ...judgeHealth(world, plot, story),
-    ...checkLag([...history.filter(({ key }) => key.startsWith('o')), ...flood.samples], world.facts, skewMs),
+    ...checkLag([...flood.history, ...flood.samples], world.facts),
     ...judge(history, world),
     // Beside a late node a graceful stop counts as a fault: the take-over and a call need five round trips.
     ...(plot.fault === 'restart' && plot.impairment === 'demoted by hand' ? checkStops(history) : []),

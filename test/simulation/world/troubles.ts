@@ -1,10 +1,12 @@
 /**
  * Which nodes had a fault at which time, by the world's own books, and what that meant for each slot. Such faults may
- * fail calls, and cost writes at `one`. They excuse no wrong result at `quorum`: only damage.ts does.
+ * fail calls, and some cost writes at `one` (failovers.ts). They excuse no wrong result at `quorum`: only damage.ts
+ * does.
  */
 import type { Layout } from '../../../src/cluster/worker/layout.js';
 import type { Condition } from '../check/facts.js';
 import type { Span } from '../check/history.js';
+import { type Fates, failoversOf, RETURN_MS } from './failovers.js';
 import type { SimNode } from './node.js';
 import type { SimWorld } from './parts.js';
 
@@ -12,16 +14,17 @@ export type Observed = SimWorld & { readonly nodes: readonly SimNode[]; readonly
 
 /** Shorter faults lead to no failover. */
 export const LOOK_MS = 20;
-/** After its fault has ended, a node needs this long to get a lease, be admitted and catch up. */
-const RETURN_MS = 2_000;
 
 /** A time with one epoch, in which the same nodes had faults. */
-interface Period {
+interface Period extends Fates {
   readonly beganMs: number;
   endedMs: number;
   readonly layout: Layout;
   readonly troubled: readonly number[];
   readonly tooSlow: readonly number[];
+  readonly cutOff: readonly number[];
+  /** The largest difference between two nodes' clocks until the period's end. */
+  skewMs: number;
 }
 
 export const holdersIn = (layout: Layout, slot: number): number[] => [
@@ -35,6 +38,8 @@ export class Troubles {
   readonly #periods: Period[] = [];
   /** By name: the end of the faults that a node's state does not show. */
   readonly #hinderedUntilMs = new Map<string, number>();
+  /** The lists of the last period, as text. */
+  #lastLists = '';
   #lastOutAtMs = Number.NEGATIVE_INFINITY;
   /** A node that is still starting for the first time has no fault. */
   readonly #started = new Set<SimNode>();
@@ -74,6 +79,10 @@ export class Troubles {
     return spans;
   }
 
+  failoversOf(slot: number): Span[] {
+    return failoversOf(this.#periods, slot);
+  }
+
   conditionOf(slot: number, span: Span, countsSlowness = false): Condition {
     const { forward, onPartition } = this.world.options;
     const past = this.#periods.filter(({ beganMs }) => beganMs <= span.endedMs);
@@ -100,6 +109,8 @@ export class Troubles {
       hasChangedLeader: leaders.size > 1 && layouts.some(({ view }) => view.rf > 2),
       lacksEntry: forward !== undefined && troubled.length > 0,
       hasSlowCopy: recent.some(({ tooSlow, layout }) => tooSlow.some((one) => holdersIn(layout, slot).includes(one))),
+      hasIsolatedCopy: recent.some(({ cutOff, layout }) => cutOff.some((one) => holdersIn(layout, slot).includes(one))),
+      skewMs: past.at(-1)?.skewMs ?? 0,
     };
   }
 
@@ -108,35 +119,66 @@ export class Troubles {
     for (const node of nodes) if (node.livingWorkers > 0) this.#started.add(node);
     const isMember = ({ name }: SimNode): boolean => layout.view.members.some((member) => member.name === name);
     const known = [...this.#started].filter((node) => node.isUp || isMember(node));
-    const out = this.#outOfAction(known);
+    const cutOff = this.#cutOff(known);
+    const out = known.filter((node) => cutOff.includes(node) || this.#isOutOfAction(node));
     if (out.some(isMember)) this.#lastOutAtMs = schedule.nowMs;
-    const troubled = known
-      .filter((node) => out.includes(node) || this.#isHindered(node))
-      .map(({ member }) => member.number);
-    const last = this.#periods.at(-1);
+    const lists = {
+      troubled: numbersOf(known.filter((node) => out.includes(node) || this.#isHindered(node))),
+      tooSlow: [...this.tooSlow],
+      cutOff: numbersOf(cutOff),
+      ...this.#fatesOf(known, cutOff),
+    };
+    const [last, text] = [this.#periods.at(-1), JSON.stringify(lists)];
+    const clocks = known.map(({ wallMs }) => wallMs);
+    const until = {
+      endedMs: schedule.nowMs,
+      skewMs: Math.max(last?.skewMs ?? 0, Math.max(...clocks) - Math.min(...clocks)),
+    };
+    if (last?.layout === layout && text === this.#lastLists) Object.assign(last, until);
     // A fault may have begun right after the last look.
-    const beganMs = last?.endedMs ?? 0;
-    const tooSlow = [...this.tooSlow];
-    const isSame = last?.troubled.join() === troubled.join() && last.tooSlow.join() === tooSlow.join();
-    if (isSame && last.layout === layout) last.endedMs = schedule.nowMs;
-    else this.#periods.push({ beganMs, endedMs: schedule.nowMs, layout, troubled, tooSlow });
+    else this.#periods.push({ beganMs: last?.endedMs ?? 0, layout, ...lists, ...until });
+    this.#lastLists = text;
   }
 
-  #outOfAction(nodes: readonly SimNode[]): SimNode[] {
-    const { network, registry, options } = this.world;
-    // An isolated node is at one end of all its cuts, and the nodes at the other ends are well.
+  /** An isolated node is at one end of all its cuts, and the nodes at the other ends are well. */
+  #cutOff(nodes: readonly SimNode[]): SimNode[] {
+    const { network, registry } = this.world;
     const isolated = nodes.filter(({ name }) => registry.faults.unreachable.has(name));
-    const isCutOff = (node: SimNode): boolean =>
+    return nodes.filter((node) =>
       nodes.some(
         (other) => network.isCut(node.name, other.name) && (isolated.includes(node) || !isolated.includes(other)),
-      );
-    const isFenced = (node: SimNode): boolean =>
-      options.onPartition === 'fence' && (!node.hasControl || isolated.includes(node));
-    const isStill = ({ workers, isStarved }: SimNode): boolean =>
-      !isStarved && workers.some(({ isPaused, isDead }) => isPaused && !isDead);
-    return nodes.filter(
-      (node) => node.livingWorkers === 0 || node.isStopping || isStill(node) || isCutOff(node) || isFenced(node),
+      ),
     );
+  }
+
+  #isOutOfAction(node: SimNode): boolean {
+    const { registry, options } = this.world;
+    const isFenced =
+      options.onPartition === 'fence' && (!node.hasControl || registry.faults.unreachable.has(node.name));
+    return node.livingWorkers === 0 || node.isStopping || isStill(node) || isFenced;
+  }
+
+  #fatesOf(nodes: readonly SimNode[], cutOff: readonly SimNode[]): Fates {
+    const { network, layout, schedule } = this.world;
+    // Without a primary process nobody replaces the last worker.
+    const isDead = (node: SimNode): boolean =>
+      node.hasCrashed || (node.isUp && !node.hasControl && node.livingWorkers === 0);
+    // A clogged link is a short cut. It matters only to a node that has also lost its lease, and so fails over.
+    const isUnheard = (node: SimNode): boolean =>
+      !node.isStopping &&
+      !layout.isPresent(node.member.number) &&
+      nodes.some(({ name }) =>
+        [[node.name, name] as const, [name, node.name] as const].some((way) =>
+          network.wasCloggedSince(...way, schedule.nowMs - RETURN_MS),
+        ),
+      );
+    const isSilent = (node: SimNode): boolean =>
+      node.isUp && (cutOff.includes(node) || isStill(node) || node.isDeaf || isUnheard(node));
+    return {
+      dead: numbersOf(nodes.filter(isDead)),
+      silent: numbersOf(nodes.filter(isSilent)),
+      stopped: numbersOf(nodes.filter(({ isUp, hasCrashed }) => !isUp && !hasCrashed)),
+    };
   }
 
   #isHindered(node: SimNode): boolean {
@@ -147,6 +189,11 @@ export class Troubles {
     return (this.#hinderedUntilMs.get(node.name) ?? -1) >= schedule.nowMs;
   }
 }
+
+const numbersOf = (nodes: readonly SimNode[]): number[] => nodes.map(({ member }) => member.number);
+
+const isStill = ({ workers, isStarved }: SimNode): boolean =>
+  !isStarved && workers.some(({ isPaused, isDead }) => isPaused && !isDead);
 
 /** The slot's holders that had faults since the cluster was last at rest, if they are a quorum. */
 function absentOf(past: readonly Period[], slot: number): number[] {

@@ -1,5 +1,6 @@
 /** Tests the simulated world itself: it must behave like real machines. */
 import { expect, it, vi } from 'vitest';
+import type { SimNode } from './node.js';
 import type { WorldOptions } from './parts.js';
 import { SimWorker } from './worker.js';
 import { World } from './world.js';
@@ -99,5 +100,48 @@ it.each([
   expect(withLoss()).toEqual(isDestroyed ? theirs : []);
   expect(theirs.every((slot) => world.troubles.conditionOf(slot, now).isQuorumAbsent)).toBe(true);
   expect(slots.some((slot) => world.troubles.conditionOf(slot, now).lacksLeader)).toBe(false);
+  world.close();
+});
+
+type Fault = (node: SimNode, world: World) => void;
+
+const isolate: Fault = ({ name }, { nodes, network, registry }) => {
+  registry.faults.unreachable.add(name);
+  for (const other of nodes.filter((one) => one.name !== name)) {
+    network.cut(name, other.name);
+    network.cut(other.name, name);
+  }
+};
+
+it.for<[string, boolean, Fault]>([
+  ['dies', true, (node) => node.crash(true)],
+  ['is paused', true, (node) => node.pause()],
+  ['is cut off', true, isolate],
+  ['loses a worker', false, (node) => node.killWorker()],
+  ['loses its primary process', false, (node) => node.killControl()],
+  ['loses the registry', false, ({ name }, { registry }) => registry.faults.unreachable.add(name)],
+  ['stops gracefully', false, (node) => node.stop(true, () => {})],
+])('a node that %s may cost writes at `one` in the slots that it leads: %s', async ([, mayLose, fault]) => {
+  const world = new World(1, OPTIONS);
+  for (const node of world.nodes) node.start();
+  await world.schedule.runUntil(700);
+  const slots = Array.from({ length: world.layout.slots }, (_, slot) => slot);
+  const led = slots.filter((slot) => world.layout.leaderOf(slot) === 1);
+  fault(world.nodes[0] as SimNode, world);
+  await world.schedule.runUntil(3_500);
+  expect(slots.filter((slot) => world.troubles.failoversOf(slot).length > 0)).toEqual(mayLose ? led : []);
+  world.close();
+});
+
+it('two nodes that stop may cost writes at `one` where they are a majority', async () => {
+  const world = new World(1, { ...OPTIONS, nodes: 4, rf: 2 });
+  for (const node of world.nodes) node.start();
+  await world.schedule.runUntil(700);
+  const slots = Array.from({ length: world.layout.slots }, (_, slot) => slot);
+  const theirs = slots.filter((slot) => world.layout.baseRow(slot).every((number) => number <= 2));
+  for (const node of world.nodes.slice(0, 2)) node.stop(false, () => {});
+  await world.schedule.runUntil(20_000, () => world.nodes.filter(({ isUp }) => !isUp).length === 2);
+  await world.schedule.runUntil(world.schedule.nowMs + 100);
+  expect(slots.filter((slot) => world.troubles.failoversOf(slot).length > 0)).toEqual(theirs);
   world.close();
 });

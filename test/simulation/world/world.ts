@@ -184,6 +184,7 @@ export class World implements SimWorld {
       lossesOf: (key) => damage.lossesOf(slot(key)),
       troublesOf: (key) => troubles.spansOf(slot(key)),
       lapsesOf: (key) => troubles.spansOf(slot(key), 1).filter(({ beganMs }) => damage.isReported(slot(key), beganMs)),
+      failoversOf: (key) => troubles.failoversOf(slot(key)),
       conditionOf: (key, span, countsSlowness) => troubles.conditionOf(slot(key), span, countsSlowness),
     };
   }

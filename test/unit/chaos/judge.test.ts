@@ -117,6 +117,21 @@ test('an outage excuses an old read at primary, and nothing at quorum', () => {
   expect(Object.keys(given.excuses.counts)).toEqual(['absentQuorum']);
 });
 
+test('a read at nearest may be old for 2 s and the skew, or while a node is cut off', () => {
+  const judge = (atMs: number, given = costs()) =>
+    judged([set(1, 0), set(2, 100)], [read(1, atMs, { level: 'nearest' })], { given });
+  expect([judge(2_000), judge(2_200)]).toEqual([undefined, 'stale']);
+  expect([2_200, 2_400].map((atMs) => judge(atMs, costs([], { skewMs: 100 })))).toEqual([undefined, 'stale']);
+  expect(judge(2_200, costs([{ ...death(50), harm: 'isolation' }]))).toBeUndefined();
+  expect(judge(2_200, costs([death(50)]))).toBe('stale');
+});
+
+test('an outage excuses an invalidated value only if a node is cut off', () => {
+  const outage: Fault = { ...death(150), harm: 'outage' };
+  expect(costs([outage, death(150)]).excusesTagged(span(200))).toBe(false);
+  expect(costs([outage, { ...outage, harm: 'silence' }]).excusesTagged(span(200))).toBe(true);
+});
+
 describe('a lock', () => {
   const hold = (holder: string, fromMs: number, releasedMs?: number) => ({
     holder,
