@@ -105,7 +105,7 @@ TEST("a message goes only to workers with subscribers, until the last one has le
   CHECK(mesh.worker(1, 0).engine.session().channels().topics().of(TopicKind::PREFIX).empty());
 }
 
-TEST("a subscription is answered only when every node knows it, and a message only when it has arrived") {
+TEST("a publisher is answered only when its message has arrived, and a subscriber only when every node knows it") {
   FeedMesh mesh(3, 2);
   Client publisher(mesh, mesh.worker(1, 1)), subscriber(mesh, mesh.worker(2, 1));
   publisher.publish("news", "");
@@ -192,7 +192,7 @@ TEST("nodes without channels delay nobody, and cause no gap") {
 
 // ---- failures ----
 
-TEST("a message that is lost between siblings is followed by a gap at the subscriber of another node") {
+TEST("a subscriber gets a gap for a message that was lost between another node's workers, though nobody tells it") {
   FeedMesh mesh(2, 2);
   Client publisher(mesh, mesh.worker(1, 1)), subscriber(mesh, mesh.worker(2, 0));
   subscriber.listen("news");

@@ -57,7 +57,7 @@ TEST("one node's clear deletes the keys on all copies at once, and counts them o
   CHECK(clear(cluster, "a:") == 0 && !isAnyMissed(cluster, 2));
 }
 
-TEST("a write after a clear stays on all copies, even if another node's stamps are ahead") {
+TEST("a replica whose clock is ahead does not delete what the leader writes after a clear") {
   Synced cluster(2);
   cluster.node(2).worker().view().segments[0].clock = (check::START_MS + 5'000) << 16;
   clear(cluster, "");
@@ -165,7 +165,7 @@ TEST("a write that is on its way until its clear is forgotten ends the link inst
   CHECK(!has(cluster, 3, "a:1"));
 }
 
-TEST("a node drops its items only if it has missed clears that are forgotten") {
+TEST("a node keeps no key of a missed clear that the others have forgotten, and drops nothing if it missed none") {
   for (const bool isMissed : {true, false}) {
     Synced cluster(3);
     cluster.ask(set(1, "a:1", "v") + set(2, "b:1", "v"));

@@ -36,7 +36,7 @@ struct Changing : Mesh {
 
 // ---- order ----
 
-TEST("a refused write is not overtaken by later commands of its slot, and delays no other slot") {
+TEST("a write that meets a sealed slot is not overtaken by later commands of its slot, and delays no other slot") {
   for (const uint16_t entry : {uint16_t{1}, uint16_t{2}, uint16_t{3}}) {
     Changing mesh;
     RedisClient client(mesh, entry);
@@ -192,7 +192,7 @@ TEST("a lost shared batch leaves its writes in doubt, and repeats the reads that
 
 // ---- lost connections ----
 
-TEST("a lost connection repeats reads, and never a write, whether that has run or not") {
+TEST("an increment whose answer is lost with the forwarding connection does not count twice, and reads repeat") {
   for (const bool hasRun : {false, true}) {
     Mesh mesh({2});
     RedisClient redis(mesh);

@@ -122,7 +122,7 @@ TEST("nobody leads a slot whose next leader has lost its memory, until the next 
   CHECK(nodes.one.set("old", "x").status != Status::OK);
 }
 
-TEST("a sealed slot serves reads but no writes, until it is unsealed") {
+TEST("a sealed slot serves reads, and refuses writes instead of queueing them, until it is unsealed") {
   Trio nodes;
   nodes.sync();
   CHECK(nodes.one.copies().handOver.seal(3, ALL) == ALL);
@@ -188,7 +188,7 @@ TEST("a slot is not given away while a write to it is in flight or was lost") {
   CHECK(nodes.one.copies().handOver.give(slot) == slot);
 }
 
-TEST("a slot that was given away can only be led by its next leader, even before that one answers") {
+TEST("a leader does not open a slot that it gave away, even if the next leader's answer is lost") {
   Trio nodes;
   nodes.sync();
   CHECK(nodes.one.copies().handOver.give(nodes.one.copies().handOver.seal(3, ALL)) == ALL);
@@ -236,7 +236,7 @@ TEST("a receiver counts towards a level only after the hand-over, and a leaving 
   CHECK(written.links[__builtin_ctz(written.voters)] == static_cast<uint8_t>(toTwo.handle()));
 }
 
-TEST("new epochs during a change and at its end leave a slot with the node that it was handed to") {
+TEST("a new epoch that names the former leader first does not give a slot that was handed over two leaders") {
   Trio nodes;
   nodes.sync();
   CHECK(nodes.handOver() == ALL);

@@ -132,7 +132,7 @@ TEST("a read passes no write of its key, and writes for a silent leader are held
   CHECK_TEXT(mesh.after(10), "2; :3; 3");
 }
 
-TEST("WATCH, the reads behind it and the read of a COPY wait for the leader") {
+TEST("a connection that watches a key reads no older value from a replica, and neither does a COPY") {
   for (const auto& [before, during, reply] : {std::tuple{"WATCH k", "GET k", "22"},
                                               {"WATCH k", "STRLEN k; UNWATCH", ":2; +OK"},
                                               {"WATCH k; MULTI; GET k", "EXEC", "[22]"},

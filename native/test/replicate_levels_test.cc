@@ -258,7 +258,7 @@ TEST("a quorum read is answered when a majority has the returned version") {
   CHECK(is(answers[1], Status::NOT_FOUND, 3));
 }
 
-TEST("a quorum read sends a newer value to a copy that lacks it before it answers") {
+TEST("a quorum read returns a value that only the leader has only after a replica has it too") {
   Cluster cluster(2);
   cluster.ask(set(1, "k", "v") + set(2, "gone", "v"));
   cluster.link(1, 2);

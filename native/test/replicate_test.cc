@@ -113,7 +113,7 @@ TEST("a worker has at most one link to a node") {
   CHECK(!cluster.node(1).session().linkUp(second, 2, 0));
 }
 
-TEST("a link whose copy does not answer takes a limited number of bytes, and goes on when it answers") {
+TEST("a replica that stands still neither fills its leader's memory with frames nor holds up writes at level one") {
   Synced cluster(2);
   const std::string value(60'000, 'v');
   std::string requests;
@@ -150,7 +150,7 @@ TEST("a touch of an item that the copy lacks is refused, and then the whole item
   onlyOf(cluster.heard(), Status::OK, 2);
 }
 
-TEST("a leader stops leading when a copy answers from a newer epoch, and does not count that answer") {
+TEST("a leader that missed the next leader's epoch gets no quorum from a replica that has it, and stops leading") {
   Synced cluster(2);
   cluster.node(2).install(2, "2 1", false);
   cluster.say(set(1, "k", "v", QUORUM));
@@ -263,7 +263,7 @@ TEST("the answer for a client that is gone is dropped") {
   CHECK(cluster.heard(1, next).empty());
 }
 
-TEST("only a connection with a node's number may send replicated writes") {
+TEST("a connection that has not proved to be a node cannot change a replica behind its leader's back") {
   Synced cluster(2);
   cluster.say(set(1, "k", "v"));
   const std::string request = cluster.take(1, 2);

@@ -7,7 +7,7 @@ namespace {
 
 using namespace cluster;
 
-TEST("the watermark stays below every write that a copy in sync lacks") {
+TEST("the watermark does not cover a write that is still on its way to the replica, or that it missed") {
   Pair pair;
   const uint64_t startMs = pair.leader.ms;
   pair.advance(10);
@@ -103,7 +103,7 @@ TEST("a watermark from a new memory does not replace its predecessor's, even if 
   CHECK(copy.copies().peers.meet(1, 0xbb));
 }
 
-TEST("a deleted key does not come back from a copy that was away, even if its tombstone is gone") {
+TEST("a replica that missed a delete does not keep the key, even after the leader has forgotten the delete") {
   for (const bool isForgotten : {false, true}) {
     Pair pair;
     pair.set("key", "v");
@@ -132,7 +132,7 @@ TEST("a deleted key does not come back from a copy that was away, even if its to
   }
 }
 
-TEST("an item that expired on its leader disappears from a copy that missed the write") {
+TEST("a replica that missed a write does not keep the older value after the newer one has expired on the leader") {
   Pair pair;
   pair.set("key", "old");
   pair.link.deliverAll();

@@ -78,7 +78,7 @@ TEST("an answer from a replica is marked as degraded, and one from the leader ne
   CHECK(pair.copy.act(Opcode::GET, "absent", level).hints == protocol::Hint::DEGRADED);
 }
 
-TEST("a fenced node refuses writes and answers reads") {
+TEST("a leader that stood still until its fence passed acknowledges no write, and still answers reads") {
   Pair pair;
   pair.set("key", "v");
   pair.leader.memory->setFence(pair.leader.ms + 100);
@@ -174,7 +174,7 @@ TEST("a deposed leader leads again if the next epoch says so") {
   CHECK(pair.leader.flags(slot) == 0);
 }
 
-TEST("a copy accepts versions from a leader whose clock is an hour ahead, and stamps higher ones when it leads") {
+TEST("a new leader whose clock is an hour behind stamps its writes above the versions that it got as a replica") {
   Pair pair;
   pair.leader.setClock(pair.leader.ms + 3'600'000);
   const Version ahead = pair.set("key", "v").version;
@@ -267,7 +267,7 @@ TEST("a new leader merges the items of the other copies, and passes them on") {
   CHECK(isEmpty(second.copies().catchUp.peerBits(1).missed));
 }
 
-TEST("a copy that loses another copy and then its leader counts as in sync only if it provably has everything") {
+TEST("a replica that loses another replica and then its leader trusts its own copy only if proven complete") {
   for (const bool isProven : {false, true}) {
     Node copy(2);
     copy.install(1, 3, "1 2 3", true);

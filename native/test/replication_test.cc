@@ -77,7 +77,7 @@ TEST("frames that arrive twice or late change nothing") {
   CHECK(pair.copy.get("key", ReadLevel::NEAREST) == "[1]");
 }
 
-TEST("a change of expiry is applied only to the same version of the item") {
+TEST("a change of expiry does not give the newest version to the old value of a replica that missed a write") {
   Pair pair;
   pair.set("key", "one");
   pair.link.lose();
@@ -202,7 +202,7 @@ TEST("a worker that begins a catch-up takes over the unfinished one of another w
   CHECK(hasSlot(second.copies().catchUp.declareSynced(2, ALL), pair.leader.slotOf("key")));
 }
 
-TEST("a killed worker's writes in flight count as missed before its place is used again") {
+TEST("a write that was in flight when its worker was killed counts as missed, and reaches the replica later") {
   Pair pair;
   Worker& second = pair.leader.addWorker();
   Link link(pair.leader, second, pair.copy);

@@ -38,7 +38,7 @@ TEST("the first leader is primary at once if the cluster is new or it has the on
   CHECK(afterInstall(moment(SlotState::NONE, OTHER, 0, 2), alone).state == SlotState::TAKING_OVER);
 }
 
-TEST("a primary stays primary, unless it missed an epoch") {
+TEST("a leader that missed an epoch takes over before it serves again, and one that missed none goes on") {
   const SlotMoment before = moment(SlotState::PRIMARY, ME, SlotFlag::DEPOSED | SlotFlag::POSSIBLE_LOSS);
   const SlotMoment next = afterInstall(before, arrival(ME));
   CHECK(next.state == SlotState::PRIMARY && next.flags == SlotFlag::POSSIBLE_LOSS && next.leaderEpoch == 3 &&
@@ -60,7 +60,7 @@ TEST("a copy stays in sync only if its leader stays the same and it missed no ep
   CHECK(afterInstall(moment(SlotState::NONE, OTHER), arrival(OTHER)).state == SlotState::JOINING);
 }
 
-TEST("a new leader takes over, and remembers whether it was in sync") {
+TEST("a copy that missed an epoch or is still joining does not count as in sync when it takes over") {
   const SlotMoment promoted = afterInstall(moment(SlotState::REPLICA, OTHER), arrival(ME));
   CHECK(promoted.state == SlotState::TAKING_OVER && promoted.flags == SlotFlag::DETACHED && promoted.leaderEpoch == 6);
   const SlotMoment next = afterInstall(promoted, arrival(ME, true, 7));

@@ -66,7 +66,7 @@ struct Halves {
   std::string value = std::string(VALUE_BYTES, 'v');
 };
 
-TEST("what clients use stays in full replicas") {
+TEST("a full replica does not evict the items that clients read only at the leader") {
   Halves halves;
   const Popularity popularity;
   check::Random random(7);

@@ -45,7 +45,7 @@ async function clearWithoutC(cluster: MixedCluster, build: Build, ack: 'one' | '
 }
 
 describeBuilds([TODAY, ...RECENT_RELEASES], 'a clear by the client of', (build) => {
-  test('holds when a dead node returns', SLOW, async () => {
+  test('leaves no key that a dead node could bring back when it returns', SLOW, async () => {
     await using cluster = await MixedCluster.start(TODAY, 'abc', { hasUsers: false, config: { workers: 2 } });
     await using client = await clearWithoutC(cluster, build);
 

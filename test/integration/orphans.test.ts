@@ -97,7 +97,7 @@ describe('workers whose daemon was killed alone', () => {
     expect(Orphans.find(footprint, { farewell: 0, log })).toBeUndefined();
   });
 
-  test('leave their memory and its items to the next daemon, and then drain', async () => {
+  test('leave their memory to the next daemon and drain, so that no two stores share a port', async () => {
     await kill(daemon);
     const orphans = Orphans.find(footprint, { farewell: 0, log });
     const arena = await orphans?.adoptMemory(config, '');

@@ -160,7 +160,7 @@ describe.skipIf(!mayPartition || !isEtcdInstalled)('a node on the wrong side of 
     expect(await divided.writtenFar('one')).toEqual(['OK']);
   });
 
-  test('steps aside while its data port is blocked, and then comes back', {
+  test('does not stay the leader by its lease while nobody reaches its data port, and then comes back', {
     timeout: TIMEOUT_MS,
   }, async () => {
     using folder = scratch();

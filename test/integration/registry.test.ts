@@ -118,7 +118,7 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
       expect((await registry.get('topology'))?.value).toBe('second');
     });
 
-    test('lets exactly one of several simultaneous writers win', async () => {
+    test('lets exactly one of several writers that have read the same version succeed', async () => {
       let revision = 0;
       for (let round = 0; round < 10; round++) {
         const puts = Array.from({ length: 8 }, (_, writer) =>
@@ -156,7 +156,7 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
       expect(await registry.put('config', 'somebody does', first, guard)).toBeUndefined();
     });
 
-    test('fences a coordinator that was replaced', async () => {
+    test("refuses a replaced coordinator's topology, so that two coordinators never publish one epoch", async () => {
       const old = await registry.openLease(LONG_MS);
       await old.hold('coordinator', {});
       const guard = { key: 'coordinator', revision: old.heldRevision('coordinator') ?? 0 } as const;

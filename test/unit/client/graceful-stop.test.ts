@@ -34,7 +34,7 @@ describe.each([2, 3])('with %i copies, the successor of a leader that stops grac
     await cluster.stop();
   });
 
-  it('is waited for, so that a read finds every acknowledged write', async () => {
+  it('is waited for, so that no replica answers with the value before a write that only the leader has', async () => {
     const read = client.getEntry(key, { deadlineMs: 60_000 });
     const askedAgain = until(() => cluster.server('b').seen.filter(isRead).length >= 2);
     await Promise.race([read, askedAgain]);

@@ -25,7 +25,7 @@ function join(keys: readonly string[], value = 'value'): void {
   copies.advance(5_000);
 }
 
-it('slots whose items did not all reach the receiver are sent again before they are handed over', () => {
+it('a receiver that acknowledges every batch but loses items is sent them again before the hand-over', () => {
   copies = new Copies(['a'], 1);
   const keys = keysOf(500);
   losePieces(1);

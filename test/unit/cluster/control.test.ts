@@ -101,7 +101,7 @@ test('a node that is back before its lease lapses stays in with its memory, and 
   });
 });
 
-test('revoked leases of living nodes change no epoch', () => {
+test('no living node is taken for dead when the registry revokes every lease', () => {
   forAll(seeds, (seed) => {
     const world = settled({ nodes: 5, seed });
     for (const { name } of world.nodes) world.revoke(name);

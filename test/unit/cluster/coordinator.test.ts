@@ -236,7 +236,7 @@ describe('death', () => {
     expect(published({ names: 'abcde', lapsedForMs: { d: 5, e: 2 }, probed })).toBe('8 away:de returning:');
   });
 
-  test('a bypassed member is restored in the same epoch, since it has the last complete copies', () => {
+  test('a bypassed member is restored in the epoch that loses a leader, so that its stand-in does not lead', () => {
     const epoch = { demoted: ['c'], bypassed: ['c'], returning: ['c'] };
     const probed = { b: 'refused', c: 'unfit' } as const;
     expect(published({ names: 'abc', epoch, lapsedForMs: { b: 5 }, probed })).toBe('8 away:b returning:');
@@ -286,7 +286,7 @@ describe('death', () => {
     expect(published({ ...situation, leasesSteadyForMs: TTL_MS })).toBe('8 away:bc returning:');
   });
 
-  test('if more than half of the probes fail, members with a lease stay', () => {
+  test('a coordinator that reaches few of the members declares none away that has a lease', () => {
     const probed = { b: 'refused', c: 'refused', d: 'refused', e: 'fit' } as const;
     expect(published({ names: 'abcde', lapsedForMs: { b: 5 }, probed })).toBe('8 away:b returning:');
   });

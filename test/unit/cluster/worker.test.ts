@@ -112,7 +112,7 @@ describe('a node that is lost', () => {
     expect(flagged(copies, 2, SlotFlag.POSSIBLE_LOSS) + flagged(copies, 3, SlotFlag.POSSIBLE_LOSS)).toBe(0);
   });
 
-  it('loses no write that only one of two other copies had', () => {
+  it('loses no quorum write that the next leader lacks and the third copy has', () => {
     const copies = cluster(['a', 'b', 'c'], 3);
     const key = keyLedBy(copies, 1);
     const successor = copies.rowOf(key)[1] as number;
@@ -283,7 +283,7 @@ describe('a node that returns', () => {
     for (const key of led.slice(10)) expect(copies.get(key, { at: 1 })).toBe('old');
   });
 
-  it('keeps writes that only it has, unless they were overwritten since', () => {
+  it('keeps writes that only it has, whichever node leads, unless they were overwritten since', () => {
     const copies = cluster(['a', 'b'], 2);
     const [mine, disputed] = keys(1_000).filter((key) => copies.leaderOf(key) === 1) as [string, string];
     copies.cut(1, 2);
