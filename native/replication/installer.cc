@@ -250,7 +250,12 @@ bool Installer::install(const Installation& installation) {
 }
 
 void Installer::admit(const Installation& installation, Standing before, Standing after) {
-  if (before == Standing::OUTSIDE) return enter(installation, LeftOvers(view_, locker_).kept());
+  if (before == Standing::OUTSIDE) {
+    enter(installation, LeftOvers(view_, locker_).kept());
+    // The kept items were reported when the node left.
+    if (forfeit_.droppedItems == 0) forfeit_ = {};
+    return;
+  }
   if (before == Standing::RECEIVER) return reviewReceived(installation);
   if (after == Standing::MEMBER) return;
   retire(installation.epoch);
@@ -288,8 +293,6 @@ void Installer::enter(const Installation& installation, std::string_view held) {
     if (hasSlot(complete, slot) && hasLeader && isReceiverIn(row)) addSlot(&kept, slot);
   }
   noteForfeit(held, kept);
-  // The kept items were reported when the node left.
-  if (forfeit_.droppedItems == 0 && held == complete) forfeit_ = {};
   leftOvers.remove(withoutSlots(view_, allSlots(view_), kept), installation.epoch);
   changeSlots(view_, locker_, allSlots(view_), [&](uint16_t slot) {
     changeFlags(view_, slot, UINT8_MAX, 0);

@@ -2,6 +2,7 @@
 // different for each.
 //
 //   "1 2 3"      node 1 leads, 2 and 3 have copies         "2 4+ 1~ 3-"   4 stands in, 1 is returning, 3 is away
+//   "1 2*"       2 is a receiver
 #pragma once
 
 #include <cctype>
@@ -33,7 +34,7 @@ struct Epoch {
       uint16_t node = 0;
       while (end < row.size() && isdigit(static_cast<unsigned char>(row[end])) != 0)
         node = static_cast<uint16_t>(node * 10 + row[end++] - '0');
-      const size_t role = end < row.size() ? std::string("+~-").find(row[end]) : std::string::npos;
+      const size_t role = end < row.size() ? std::string("+~-*").find(row[end]) : std::string::npos;
       rows[at] = node;
       roles[at++] = static_cast<uint8_t>(role == std::string::npos ? 0 : role + 1);
       i = end;

@@ -147,7 +147,7 @@ const METRICS: readonly MetricRow[] = [
     'awaitingSlots',
   ],
   ['henge_hidden_slots', 'Slots led here whose older items are misses, because they may be stale', 'hiddenSlots'],
-  ['henge_stale_items_dropped_total', 'Items dropped because later writes of their slot are lost', 'staleItemsDropped'],
+  ['henge_stale_items_dropped_total', 'Items dropped because later writes may be missing', 'staleItemsDropped'],
   [
     'henge_rebalance_paused',
     '1 while an operator has paused the moving of data between nodes',
