@@ -47,14 +47,15 @@ bool wasHandedUnnoticed(const View& view, const Row& old, const SlotMoment& befo
 
 // Whether a node that may have acknowledged writes is missing from the next row (docs/internals/replication.md, rule
 // 36). The end of a change of members does not count, unless a node is lost with it: every member that stays has been
-// sent everything before.
+// sent everything before. A peer that is returning may have lost its arena, so it counts as missing.
 bool losesCopy(const Row& old, const Row& next) {
   const auto isOfChange = [](const Row& row) { return (row.entries[0].role & ~RowMark::ROLE) != 0; };
   const bool endsChange = isOfChange(old) && !isOfChange(next);
   for (uint32_t i = 0; i < old.length && i < ROW_MAX; i++) {
     const int rank = next.rankOf(old.entries[i].peer);
     if (endsChange && rank < 0) continue;
-    const bool isHere = rank >= 0 && roleOf(next.entries[rank].role) != RowRole::AWAY;
+    const RowRole role = rank < 0 ? RowRole::AWAY : roleOf(next.entries[rank].role);
+    const bool isHere = role != RowRole::AWAY && (role != RowRole::RETURNING || old.entries[i].peer == THIS_NODE);
     if (roleOf(old.entries[i].role) != RowRole::AWAY && !isHere) return true;
   }
   return false;

@@ -33,6 +33,7 @@ import type { Merges } from './merges.js';
 import type { Pace } from './pace.js';
 import { epochFrame } from './peer-frames.js';
 import type { PeerLink, Peers } from './peers.js';
+import type { Recovery } from './recovery.js';
 import {
   bothBits,
   countSlots,
@@ -85,6 +86,7 @@ export interface CatchUpParts {
   readonly pace: Pace;
   readonly heartbeats: Heartbeats;
   readonly merges: Merges;
+  readonly recovery: Recovery;
   readonly holdings: Holdings;
   readonly dropped: DroppedItems;
 }
@@ -388,7 +390,7 @@ export class CatchUp {
   #endMerging(survey: Survey): void {
     const flagged = survey.sets.ledWith(SlotFlag.MERGING);
     if (isNoSlot(flagged)) return;
-    const merging = withoutBits(flagged, this.parts.merges.unasked(survey));
+    const merging = withoutBits(flagged, this.parts.recovery.unsettled(survey));
     const copies = this.peers.linked.map((number) => this.env.native.peerBits(number).synced);
     const { rf, members } = survey.layout.view;
     const wanted = Math.min(Math.floor(rf / 2), members.length - 1);

@@ -239,11 +239,11 @@ export class WorkerCore {
     if (!this.#isRebalancing) this.#unmet.clear();
     const layout = this.env.native.isSteward() ? new Layout(view) : undefined;
     // Before the epoch is installed, so that items that could not be sent are noted as missed in their own epoch.
-    const underWay = this.#steward.stop();
+    this.#steward.stop();
     if (layout !== undefined) this.#install(layout);
     else this.#installAtMs = this.env.monoMs() + INSTALL_DELAY_MS;
     // After the installation, because other nodes wait for that.
-    this.#steward.enter(view, layout, underWay);
+    this.#steward.enter(view, layout);
   }
 
   /** Installs the epoch, unless another process has done so already. */

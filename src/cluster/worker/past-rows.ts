@@ -39,6 +39,8 @@ const EPOCHS_MAX = 1_024;
 export class PastRows {
   /** The newest first. */
   #epochs: readonly PastEpoch[] = [];
+  /** The most members that were absent in one of them. */
+  #absentMax = 0;
   #view: TopologyView | undefined;
   #ranking: Ranking = { numbers: new Uint16Array(), ranks: 0 };
   /** The last ranking of all members, which takes as long to build as a slot table. */
@@ -46,18 +48,28 @@ export class PastRows {
 
   /** The slot's rows from epoch `newest` back to the beginning of the log. */
   *of(view: TopologyView, slot: number, newest: number): Generator<PastRow> {
+    const ranked = this.#rankedFor(view, slot);
+    for (const past of this.#epochs) if (past.epoch <= newest) yield rowIn(past, ranked, view.rf);
+  }
+
+  /** Slots with the same key have the same rows in every epoch of the log. */
+  keyOf(view: TopologyView, slot: number): string {
+    return this.#rankedFor(view, slot).join();
+  }
+
+  #rankedFor(view: TopologyView, slot: number): Uint16Array {
     if (view !== this.#view) this.#adopt(view);
     const { numbers, ranks } = this.#ranking;
-    const ranked = numbers.subarray(slot * ranks, (slot + 1) * ranks);
-    for (const past of this.#epochs) if (past.epoch <= newest) yield rowIn(past, ranked, view.rf);
+    return numbers.subarray(slot * ranks, slot * ranks + Math.min(ranks, view.rf + this.#absentMax));
   }
 
   #adopt(view: TopologyView): void {
     this.#view = view;
     this.#epochs = epochsOf(view);
+    this.#absentMax = Math.max(0, ...this.#epochs.map(({ absent }) => absent.size));
     const published = readTable(view.table);
     const gone = view.absences?.gone ?? [];
-    if (gone.length === 0 && this.#epochs.every(({ absent }) => absent.size <= STAND_INS)) {
+    if (gone.length === 0 && this.#absentMax <= STAND_INS) {
       this.#ranking = { numbers: published, ranks: TABLE_RANKS };
       return;
     }

@@ -10,8 +10,8 @@
  */
 import { Status, textFrame } from '../../protocol/index.js';
 import { type ControlFrame, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
+import { COVERAGE_BYTES, markOutrun } from './coverage.js';
 import type { WorkerEnv } from './env.js';
-import { COVERAGE_BYTES, markOutrun } from './gaps.js';
 import { ItemStream, type StreamEnd } from './item-stream.js';
 import { CoverageForm, type PullAnswer, pullAnswer, readPull, staleAnswer } from './peer-frames.js';
 import type { Peers } from './peers.js';
@@ -99,7 +99,8 @@ export class Pulls {
   #coverageFor({ slots, coverageForm, sinceMs, frame }: Pull, slotsInSync: SlotBits): Buffer {
     if (coverageForm === CoverageForm.NONE) return Buffer.alloc(0);
     const bytes = this.env.native.coverage(slots);
-    if (this.isDemoted(frame.nodeNumber)) {
+    // A node without a watermark judges by the floors, unless it lags so far that they say too little.
+    if (sinceMs > 0 || this.isDemoted(frame.nodeNumber)) {
       const forgotten = withoutBits(this.env.native.forgottenSince(sinceMs), slotsInSync);
       for (const [index, slot] of [...slotsOf(slots)].entries()) if (hasSlot(forgotten, slot)) markOutrun(bytes, index);
     }

@@ -2,13 +2,13 @@
  * The work that is due once for a whole node. One of its workers does it, the *steward*: the live worker with the
  * lowest place.
  *
- *   take-over.ts ─▶ merges.ts, recovery.ts ─▶ catch-up.ts ─▶ hand-over.ts ─▶ digests.ts, drops.ts
+ *   take-over.ts ─▶ recovery.ts, merges.ts ─▶ catch-up.ts ─▶ hand-over.ts ─▶ digests.ts, drops.ts
  *
  * All that it must know is in shared memory, so another worker can take its place at any time. A new steward waits for
  * two ticks before it begins, because the former one may not have noticed yet that it was replaced.
  */
 import { RowRole } from '../../ring/index.js';
-import { type SlotBits, SlotState } from '../../store/index.js';
+import { SlotState } from '../../store/index.js';
 import type { TopologyView } from '../records.js';
 import { CatchUp } from './catch-up.js';
 import type { Clocks } from './clocks.js';
@@ -16,14 +16,16 @@ import { Digests } from './digests.js';
 import { DroppedItems } from './dropped-items.js';
 import { Drops } from './drops.js';
 import type { ClusterReport, WorkerEnv } from './env.js';
+import { type Fetch, Fetches } from './fetches.js';
 import { countHandOvers, HandOvers } from './hand-over.js';
 import type { Heartbeats } from './heartbeats.js';
-import { History } from './history.js';
 import { Holdings } from './holdings.js';
+import { Inquiries } from './inquiries.js';
 import { Layout } from './layout.js';
 import { LinkMeters } from './link-meters.js';
 import { Merges } from './merges.js';
 import { Pace } from './pace.js';
+import type { PullAnswer } from './peer-frames.js';
 import type { Peers } from './peers.js';
 import { Recovery } from './recovery.js';
 import { countSlots, eitherBits, isNoSlot, noSlots, withoutBits } from './slot-bits.js';
@@ -42,12 +44,14 @@ export class Steward {
   readonly #links: LinkMeters;
   readonly #holdings: Holdings;
   readonly #takeOvers: TakeOvers;
+  readonly #fetches: Fetches;
+  readonly #inquiries: Inquiries;
+  readonly #recovery: Recovery;
   readonly #merges: Merges;
   readonly #catchUp: CatchUp;
   readonly #handOvers: HandOvers;
   readonly #drops: Drops;
   readonly #dropped: DroppedItems;
-  readonly #history = new History();
   /** Since when this worker has been the steward; undefined: it is not. */
   #sinceMs: number | undefined;
   /** The topology of the present epoch. */
@@ -81,40 +85,45 @@ export class Steward {
     this.pace = new Pace(env);
     this.#holdings = new Holdings(env, heartbeats);
     this.digests = new Digests(env, peers, this.#holdings);
-    this.#merges = new Merges(env, peers, this.#holdings, new Recovery(env, this.#holdings));
-    const [holdings, merges, { pace }] = [this.#holdings, this.#merges, this];
+    this.#fetches = new Fetches(env, peers, {
+      onFetched: (fetch, answer) => this.#onFetched(fetch, answer),
+      onRetry: () => this.#takeOver(),
+    });
+    this.#inquiries = new Inquiries(env, this.#fetches);
+    const [holdings, fetches, inquiries, { pace }] = [this.#holdings, this.#fetches, this.#inquiries, this];
+    this.#recovery = new Recovery(env, { inquiries, fetches, holdings });
+    this.#merges = new Merges(env, fetches);
+    const [recovery, merges] = [this.#recovery, this.#merges];
     this.#dropped = new DroppedItems(env);
-    this.#catchUp = new CatchUp(env, peers, { heartbeats, holdings, merges, pace, dropped: this.#dropped });
-    this.#takeOvers = new TakeOvers(env, peers, merges, holdings, this.#links);
+    this.#catchUp = new CatchUp(env, peers, { heartbeats, holdings, merges, recovery, pace, dropped: this.#dropped });
+    this.#takeOvers = new TakeOvers(env, peers, { inquiries, fetches, recovery, holdings, links: this.#links });
     this.#handOvers = new HandOvers(env, peers, this.#links);
     this.#drops = new Drops(env);
   }
 
-  /** Ends the work of the present epoch. Returns the slots that this node is still taking over. */
-  stop(): SlotBits {
-    this.#takeOvers.reset();
+  /** Ends the work of the present epoch. */
+  stop(): void {
     this.digests.reset();
     this.#handOvers.reset();
     this.#catchUp.reset();
-    return SlotSets.read(this.env.native).inState(SlotState.TAKING_OVER);
   }
 
   /**
    * Begins the work of a new epoch. Take-overs do not wait for the next tick, because clients' writes wait for them.
    * @param layout undefined: this worker is not the steward
-   * @param underWay slots that this node was already taking over in the epoch before
    */
-  enter(view: TopologyView, layout: Layout | undefined, underWay: SlotBits): void {
+  enter(view: TopologyView, layout: Layout | undefined): void {
     const before = this.#layout;
     this.#view = view;
     this.#noticed = undefined;
     this.#dropped.look(view);
     this.#layout = layout;
-    if (before !== undefined && layout?.epoch === before.epoch + 1 && layout.epoch === this.env.arena.epoch())
-      this.#history.advance(before, this.#survey().sets.inState(SlotState.TAKING_OVER), underWay);
-    else this.#history.forget();
+    this.#fetches.enter();
+    if (layout?.epoch === this.env.arena.epoch())
+      this.#takeOvers.enter(this.#survey(), before?.epoch === layout.epoch - 1 ? before : undefined);
+    else this.#inquiries.all = this.#inquiries.all.filter(({ waiting }) => waiting === undefined);
     if (layout !== undefined) this.#drops.enter(layout, before);
-    if (this.#isAtWork()) this.#takeOvers.tick(this.#survey(), this.#history);
+    this.#takeOver();
   }
 
   /** Returns whether something has changed, or is left to do. */
@@ -168,10 +177,11 @@ export class Steward {
     this.#isUnsettled = false;
     this.stop();
     this.#links.reset();
+    this.#inquiries.all = [];
+    this.#recovery.reset();
     this.#merges.reset();
     this.#catchUp.forget();
     this.#holdings.forget();
-    if (!isSteward) this.#history.forget();
     return true;
   }
 
@@ -196,13 +206,31 @@ export class Steward {
     this.#tellOfMissedClears();
     this.#dropped.tell();
     this.#links.tick(this.#view as TopologyView);
-    this.#takeOvers.tick(this.#survey(), this.#history);
-    this.#merges.tick(this.#survey());
+    this.#takeOvers.tick(this.#survey());
+    this.#recovery.tick(this.#survey());
+    this.#merges.tick(this.#survey(), this.#recovery.dropping);
     this.#catchUpAll();
     this.#handOverAndReport();
     const survey = this.#survey();
     this.digests.tick(survey);
     this.#drops.tick(survey);
+  }
+
+  #takeOver(): void {
+    if (this.#isAtWork()) this.#takeOvers.tick(this.#survey());
+  }
+
+  #onFetched(fetch: Fetch, answer: PullAnswer): void {
+    const { number, slots, sinceMs } = fetch;
+    const counted = this.#inquiries.record(fetch, answer);
+    // Replicas may lack the items that have arrived in slots which this node serves already.
+    const served = withoutBits(slots, this.#inquiries.bitsOf(counted.filter(({ waiting }) => waiting)));
+    this.#holdings.doubt(served, sinceMs);
+    if (!isNoSlot(served)) this.env.log('merged', { peer: number, slots: countSlots(served), sinceMs });
+    this.#recovery.fetched();
+    this.#merges.fetched(fetch);
+    this.#takeOvers.fetched(fetch, answer, counted);
+    this.#takeOver();
   }
 
   #catchUpAll(): void {

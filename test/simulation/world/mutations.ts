@@ -7,7 +7,7 @@
 
 import { deflateSync } from 'node:zlib';
 import { type ClusterSide, TopologyRecord, type TopologyView } from '../../../src/cluster/index.js';
-import { COVERAGE_BYTES } from '../../../src/cluster/worker/gaps.js';
+import { COVERAGE_BYTES } from '../../../src/cluster/worker/coverage.js';
 import { factsOf } from '../../../src/daemon/worker/inspection/keys.js';
 import {
   Opcode,

@@ -1,12 +1,9 @@
 /** What a take-over knows of the nodes that it asks. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { History } from '../../../src/cluster/worker/history.js';
-import { Layout } from '../../../src/cluster/worker/layout.js';
 import { PeerLink } from '../../../src/cluster/worker/peers.js';
-import { noSlots, slotsWhere } from '../../../src/cluster/worker/slot-bits.js';
 import { Opcode, readResponse, Status } from '../../../src/protocol/index.js';
 import { Copies } from '../../support/copies.js';
-import { type CopyNode, SLOTS } from '../../support/copy-node.js';
+import type { CopyNode } from '../../support/copy-node.js';
 import { opcodeOf } from '../../support/frames.js';
 
 const opened: Copies[] = [];
@@ -21,21 +18,6 @@ function cluster(names: readonly string[], rf: number): Copies {
   opened.push(copies);
   return copies;
 }
-
-describe('the former voters of a slot', () => {
-  it('are unknown to a process that started after the take-over', () => {
-    const copies = cluster(['a', 'b', 'c'], 3);
-    const slots = slotsWhere(SLOTS, (slot) => slot === 1);
-    const layout = new Layout(copies.view);
-    const history = new History();
-    history.advance(layout, slots, slots);
-    expect(history.votersBefore(layout, 1).row).toEqual([]);
-    history.advance(layout, slots, noSlots(SLOTS));
-    expect(history.votersBefore(layout, 1).row).toEqual(layout.votersIn(1));
-    history.advance(new Layout({ ...copies.view, epoch: 9 }), slots, slots);
-    expect(history.votersBefore(layout, 1).row).toEqual(layout.votersIn(1));
-  });
-});
 
 /** Holds back a node's answers to PULLs, as a large store does. The result takes them, to send them later. */
 function slowPulls({ workers, world }: CopyNode): () => () => void {

@@ -1,0 +1,263 @@
+import { describe, expect, it } from 'vitest';
+import { type Copy, OUTRUN, readCopies } from '../../../src/cluster/worker/coverage.js';
+import { decide, type Evidence, judge, type Situation } from '../../../src/cluster/worker/failover.js';
+import type { PastRow } from '../../../src/cluster/worker/past-rows.js';
+
+const [A, B, C, D, E] = [1, 2, 3, 4, 5];
+const EMPTY: Copy = {
+  completeIn: 0,
+  sureIn: 0,
+  keptSince: 0,
+  firstHeldIn: 0,
+  floorEpoch: 0,
+  wasInSync: false,
+  isGuess: false,
+};
+const NEW_ARENA = { ...EMPTY, keptSince: 9 };
+const sureIn = (epoch: number) => ({ ...EMPTY, completeIn: epoch, sureIn: epoch });
+const inSync = (epoch: number) => ({ ...sureIn(epoch), wasInSync: true });
+const SURE = { awaitedBefore: 0, lacksWrites: false };
+
+/** `history` has the voters of the epochs from 1 on. The first node of the last row leads. */
+function verdictOn(history: number[][], copies: Record<number, Copy>, more: Partial<Evidence> = {}) {
+  return judge({
+    self: history.at(-1)?.[0] as number,
+    epoch: history.length,
+    quorum: 2,
+    members: [A, B, C, D, E],
+    coming: undefined,
+    copies: new Map(Object.entries(copies).map(([number, copy]) => [Number(number), copy])),
+    rows: history
+      .map((voters, at) => ({ epoch: at + 1, voters, isShort: at > 0, writes: 'quorum' as const }))
+      .reverse(),
+    ...more,
+  });
+}
+
+describe('when both of two copies are away', () => {
+  const history = [
+    [C, D],
+    [A, B],
+  ];
+  const standIns = { [A]: EMPTY, [B]: EMPTY };
+
+  it('empty stand-ins are no quorum', () => {
+    expect(verdictOn(history, standIns)).toMatchObject({ awaited: [C, D], awaitedBefore: 2 });
+  });
+
+  it('one copy that returns ends the wait', () => {
+    expect(verdictOn(history, { ...standIns, [D]: sureIn(1) })).toMatchObject(SURE);
+  });
+
+  it('a node that returns empty does not, even after it has led', () => {
+    const copies = { ...standIns, [D]: { ...NEW_ARENA, completeIn: 2 } };
+    expect(verdictOn(history, copies)).toMatchObject({ awaited: [C], awaitedBefore: 2 });
+  });
+
+  it('the wait ends with a loss when each is empty or given up', () => {
+    const verdict = verdictOn(history, { ...standIns, [D]: NEW_ARENA }, { members: [A, B, D] });
+    expect(verdict).toMatchObject({ awaited: [], awaitedBefore: 0, lacksWrites: true });
+  });
+
+  it('any member may have the writes if there is no log', () => {
+    const rows = [{ epoch: 2, voters: [A, B], isShort: true, writes: 'quorum' as const }];
+    expect(verdictOn(history, standIns, { rows })).toMatchObject({ awaited: [C, D, E], awaitedBefore: 2 });
+  });
+});
+
+describe('the last of three copies', () => {
+  const history = [
+    [A, B, C],
+    [A, B, D],
+    [B, D, E],
+  ];
+
+  it('waits for what the other two may have acknowledged without it', () => {
+    const copies = { [B]: { ...sureIn(1), completeIn: 2 }, [D]: EMPTY, [E]: EMPTY };
+    expect(verdictOn(history, copies)).toMatchObject({ awaited: [A, C], awaitedBefore: 2 });
+  });
+
+  it('goes on if it got all writes before the second one failed', () => {
+    expect(verdictOn(history, { [B]: sureIn(2), [D]: EMPTY })).toMatchObject(SURE);
+  });
+});
+
+it('the new replica set of a rebalance is awaited like the old one', () => {
+  const verdict = verdictOn(
+    [
+      [A, B],
+      [A, C],
+    ],
+    { [A]: sureIn(1) },
+    { coming: { epoch: 1, voters: [B, E] } },
+  );
+  expect(verdict).toMatchObject({ awaited: [C, B, E], awaitedBefore: 2 });
+});
+
+it('nothing waits in a cluster without replicas', () => {
+  expect(verdictOn([[B], [A]], { [A]: EMPTY }, { quorum: 1 })).toMatchObject({ awaitedBefore: 0 });
+});
+
+const STALE = { ...EMPTY, completeIn: 1, firstHeldIn: 1 };
+const STAND_IN = { ...EMPTY, firstHeldIn: 2 };
+const RESTARTED = { ...EMPTY, keptSince: 4, firstHeldIn: 3 };
+
+/** A, B and C stop in turn. A leads the slot in epoch 4. */
+function afterStops(
+  copies: Record<number, Copy>,
+  { alone = 'none' as PastRow['writes'], members = [A, B, C], since = 1 } = {},
+) {
+  const rows: PastRow[] = [
+    { epoch: 4, voters: [A, C], isShort: true, writes: 'quorum' },
+    { epoch: 3, voters: [C], isShort: true, writes: alone },
+    { epoch: 2, voters: [C, B], isShort: true, writes: 'quorum' },
+    { epoch: 1, voters: [A, C], isShort: false, writes: 'quorum' },
+  ];
+  const merged = new Map(Object.entries({ [A]: STALE, ...copies }).map(([number, copy]) => [Number(number), copy]));
+  return judge({
+    self: A,
+    epoch: 4,
+    coming: undefined,
+    quorum: 2,
+    members,
+    copies: merged,
+    rows: rows.filter(({ epoch }) => epoch >= since),
+  });
+}
+
+describe('the items of a copy that missed epochs', () => {
+  it('wait for the former stand-in', () => {
+    expect(afterStops({ [C]: RESTARTED })).toMatchObject({ staleBefore: 2, isFinal: false, awaited: [B] });
+  });
+
+  it('are current once the stand-in or a complete copy has answered', () => {
+    expect(afterStops({ [B]: STAND_IN, [C]: RESTARTED })).toMatchObject({ staleBefore: 0, awaited: [] });
+    expect(afterStops({ [C]: { ...STALE, completeIn: 3 } })).toMatchObject({ staleBefore: 0, awaited: [] });
+  });
+
+  it('are stale if the stand-in lost its arena, forgot writes or was given up', () => {
+    const stale = { staleBefore: 2, isFinal: true };
+    expect(afterStops({ [B]: RESTARTED, [C]: RESTARTED })).toMatchObject(stale);
+    expect(afterStops({ [B]: { ...STAND_IN, floorEpoch: 2 }, [C]: RESTARTED })).toMatchObject(stale);
+    expect(afterStops({ [C]: RESTARTED }, { members: [A, C] })).toMatchObject(stale);
+  });
+
+  it('are stale if the complete copy has forgotten deletes', () => {
+    expect(afterStops({ [C]: { ...STALE, completeIn: 3, floorEpoch: 2 } })).toMatchObject({
+      staleBefore: 2,
+      floorEpoch: 2,
+    });
+  });
+
+  it('wait for a node that took writes alone', () => {
+    expect(afterStops({ [B]: STAND_IN }, { alone: 'lone' })).toMatchObject({
+      staleBefore: 3,
+      awaited: [C],
+      isFinal: false,
+    });
+  });
+
+  it('are merged with those of all members if there is no log', () => {
+    expect(afterStops({ [C]: RESTARTED }, { since: 4 })).toMatchObject({ staleBefore: 0, awaited: [B] });
+  });
+});
+
+describe('a slot is covered', () => {
+  const bypass = [
+    [A, C],
+    [A, D, C],
+    [C, D],
+  ];
+
+  it('by a stand-in that was never in sync: w is on A and D, and A dies while C lags', () => {
+    expect(verdictOn(bypass, { [C]: inSync(2) })).toMatchObject({ isCovered: false, useful: [D, A] });
+    expect(verdictOn(bypass, { [C]: inSync(2), [D]: EMPTY })).toMatchObject({ isCovered: true });
+  });
+
+  it('unless the stand-in has forgotten w, which makes all items stale', () => {
+    const outrun = { ...EMPTY, keptSince: OUTRUN, floorEpoch: 2 };
+    expect(verdictOn(bypass, { [C]: inSync(2), [D]: outrun })).toMatchObject({ isCovered: false, staleBefore: 3 });
+  });
+
+  it('unless the stand-in is of a release that does not say what it has kept', () => {
+    const verdict = verdictOn(bypass, { [C]: inSync(2), [D]: { ...EMPTY, isGuess: true } });
+    expect(verdict).toMatchObject({ isCovered: false, staleBefore: 0 });
+  });
+
+  it('by all other members if a node left the replica set before the log begins', () => {
+    const rows: PastRow[] = [
+      { epoch: 7, voters: [C, B], isShort: true, writes: 'quorum' },
+      { epoch: 6, voters: [A, C], isShort: false, writes: 'quorum' },
+    ];
+    const judged = (copies: Record<number, Copy>) =>
+      verdictOn([[C]], copies, { epoch: 7, rows, members: [A, B, C, D] });
+    const copies = { [C]: { ...inSync(6), sureIn: 4 }, [B]: EMPTY };
+    expect(judged(copies)).toMatchObject({ isCovered: false, useful: [A, D] });
+    expect(judged({ ...copies, [D]: EMPTY })).toMatchObject({ isCovered: true });
+  });
+
+  it('only with the former leader if its replica was down at the end: it may have taken writes at `one`', () => {
+    const history = [
+      [A, B],
+      [B, C],
+    ];
+    expect(verdictOn(history, { [B]: sureIn(1), [C]: EMPTY })).toMatchObject({ isCovered: false, ...SURE });
+    expect(verdictOn(history, { [A]: sureIn(1), [B]: sureIn(1), [C]: EMPTY })).toMatchObject({ isCovered: true });
+  });
+});
+
+describe('the next step', () => {
+  const history = [
+    [A, B, C],
+    [B, C, D],
+  ];
+  const open = verdictOn(history, { [B]: inSync(1) });
+  const covered = verdictOn(history, { [B]: inSync(1), [C]: inSync(1) });
+  const situation = (more: Partial<Situation>): Situation => ({
+    ...{ neighbours: [], recipients: [], isPartnerUnheard: false, isHolderAbsent: true, isFencing: false },
+    ...{ hasWaited: false, canRespond: (number) => number !== A, isOverdue: () => false },
+    ...more,
+  });
+  const late = { hasWaited: true, isOverdue: () => true };
+
+  it('is to ask the neighbours, and only then other nodes', () => {
+    expect(decide(open, situation({ neighbours: [A, C] }))).toEqual({ step: 'ask', numbers: [C] });
+    expect(decide(open, situation({ neighbours: [A] }))).toEqual({ step: 'ask', numbers: [C, D] });
+  });
+
+  it('is to serve a covered slot without a new stand-in, but with the last writes of a leader that still runs', () => {
+    expect(decide(covered, situation({ neighbours: [A, D], recipients: [A] }))).toEqual({ step: 'serve' });
+    const resting = situation({ recipients: [A], canRespond: () => true });
+    expect(decide(covered, resting)).toEqual({ step: 'ask', numbers: [A] });
+  });
+
+  it('is to wait for absent members: for a while with `serve`, and for good with `fence`', () => {
+    const canRespond = () => false;
+    expect(decide(open, situation({ canRespond }))).toEqual({ step: 'wait' });
+    expect(decide(open, situation({ canRespond, ...late }))).toEqual({ step: 'serve in doubt' });
+    expect(decide(open, situation({ canRespond, ...late, isFencing: true }))).toEqual({ step: 'wait' });
+    expect(decide(open, situation({ neighbours: [C], ...late, isFencing: true })).step).toBe('ask');
+  });
+
+  it('is never to serve before the other node of a hand-over has responded: both would lead', () => {
+    const unheard = situation({ neighbours: [D], isPartnerUnheard: true, ...late });
+    expect(decide(covered, unheard)).toEqual({ step: 'ask', numbers: [D] });
+  });
+});
+
+it('the coverage of 0.3.0 is a guess, and that of another length is not read', () => {
+  const bytes = Buffer.from(new Uint32Array([8, 2, 3, 4, 9, 0, 0, 0, 6, 7]).buffer);
+  const read = (coverage: Buffer) => [
+    ...readCopies({ epoch: 20, slots: Uint8Array.of(0b11) }, { coverage, slotsInSync: Uint8Array.of(0b10) }).values(),
+  ];
+  const first = { completeIn: 8, keptSince: 2, firstHeldIn: 3, floorEpoch: 4, wasInSync: false };
+  expect(read(bytes)).toMatchObject([{ ...first, sureIn: 6, isGuess: false }, { sureIn: 7 }]);
+  expect(read(bytes.subarray(0, 32))).toMatchObject([
+    { ...first, sureIn: 8, isGuess: true },
+    { sureIn: 9, isGuess: false },
+  ]);
+  expect(read(bytes.subarray(0, 36))).toEqual([
+    { ...EMPTY, isGuess: true },
+    { ...inSync(20), sureIn: 19 },
+  ]);
+});
