@@ -3,6 +3,8 @@ import { simulateRedisFailover } from './redis-failover.js';
 import { simulateRegions } from './regions/run.js';
 import { bugWorldOf } from './regions/worlds.js';
 import { simulateRestarts } from './restarts/run.js';
+import { returnsPlotOf } from './returns/plots.js';
+import { simulateReturns } from './returns/run.js';
 import { type RunOptions, type RunResult, simulate } from './run.js';
 import { plotOf, type Wishes } from './slow/plots.js';
 import { simulateSlow } from './slow/run.js';
@@ -109,6 +111,7 @@ function simulateBug(mutation: Mutation, seed: number): Promise<Pick<RunResult, 
   if (MUTATIONS[mutation].startsWith('Redis reads:')) return simulateRedisFailover(seed, mutations);
   if (mutation in PLOT_OF) return simulateSlow(plotOf(seed, PLOT_OF[mutation]), mutations);
   if (MUTATIONS[mutation].startsWith('restarts:')) return simulateRestarts(seed, mutations);
+  if (MUTATIONS[mutation].startsWith('returns:')) return simulateReturns(returnsPlotOf(seed), mutations);
   if (MUTATIONS[mutation].startsWith('regions:')) return simulateRegions({ ...bugWorldOf(mutation, seed), mutations });
   return simulate({ ...worldFor(mutation, seed), seed, mutations });
 }

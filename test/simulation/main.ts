@@ -14,7 +14,7 @@ import { SCENES } from './scenes.js';
 import type { Task, Verdict } from './tasks.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
 import { hasLua } from './world/script-calls.js';
-import { FORWARDING_SEEDS } from './worlds.js';
+import { FORWARDING_SEEDS, isReturnSeed } from './worlds.js';
 
 const USAGE = `npm run simulate                            the seeds 1 to 400, and all scenes
 npm run simulate -- --start S --seeds N     the seeds S to S + N - 1; a single one with the end of its event log
@@ -47,6 +47,8 @@ const REPLAYED: readonly number[] = [1, 7, 28, 48, 111, 293, 345, 400];
  * purpose.
  */
 const COVERAGE_SEEDS = 400;
+/** The same for the states of `--returns`, whose stories only a share of the higher seeds plays. */
+const COVERAGE_RETURN_SEEDS = 36;
 const STATES = [
   'a change was cancelled',
   'a change was struck',
@@ -164,7 +166,8 @@ async function main(): Promise<boolean> {
   clearInterval(progress);
 
   if (hashes.size >= COVERAGE_SEEDS) {
-    const usual = [...STATES, ...FORWARDING_STATES, ...CHANNEL_STATES];
+    const hasReturns = [...hashes.keys()].filter(isReturnSeed).length >= COVERAGE_RETURN_SEEDS;
+    const usual = [...STATES, ...FORWARDING_STATES, ...CHANNEL_STATES, ...(hasReturns ? RETURN_STATES : [])];
     const states = {
       usual,
       tags: STATES,

@@ -8,6 +8,7 @@
  * - `struck`, `dead`: a fault hits a change of members, in each phase and at each participant. In `dead` scenes
  *   the machine never returns. Without other faults the promises must hold, and the change must end.
  * - `quorum`: whole replica sets fail, leaders die with unconfirmed writes, and items expire during a failover.
+ * - `returns`: nodes return after they were given up, or with the newest writes (returns/plots.ts).
  * - `slow`: a node is slow, alone and with a second fault in each phase (slow/scenes.ts).
  * - `demotions`: an operator demotes members, in the worlds of `world`.
  * - `tags`: the applications use tags, in the worlds of `--tags`.
@@ -19,6 +20,8 @@
 
 import { REDIS_FAILOVER_SEEDS, simulateRedisFailover } from './redis-failover.js';
 import { simulateRestarts } from './restarts/run.js';
+import { returnsPlotOf, STORIES } from './returns/plots.js';
+import { simulateReturns } from './returns/run.js';
 import { type RunOptions, type RunResult, simulate } from './run.js';
 import { simulateSlow } from './slow/run.js';
 import { SLOW_SCENES } from './slow/scenes.js';
@@ -49,6 +52,7 @@ type Scene = () => Promise<Outcome>;
 const WORLD_SEEDS = 16;
 const UNEVEN_SEEDS = 4;
 const QUORUM_SEEDS = 6;
+const RETURN_ROUNDS = 2;
 const TAG_SEEDS = 14;
 const QUOTA_SEEDS = 12;
 const STOP_SEEDS = 8;
@@ -151,6 +155,9 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
       () => keptOrder(quorumWorldOf(world, seed)),
     ]),
   ),
+  ...upTo(RETURN_ROUNDS * STORIES.length)
+    .map(returnsPlotOf)
+    .map((plot): [string, Scene] => [`returns: ${plot.name}, seed ${plot.seed}`, () => simulateReturns(plot)]),
   ...upTo(QUOTA_SEEDS).map((seed): [string, Scene] => [`quotas: seed ${seed}`, () => simulate(quotaWorldOf(seed))]),
   ...upTo(TAG_SEEDS).map((seed): [string, Scene] => [`tags: seed ${seed}`, () => simulate(tagWorldOf(seed))]),
   ...Object.entries(WORLDS).map(([name, world], at): [string, Scene] => [

@@ -18,7 +18,7 @@ import { plotOf } from './slow/plots.js';
 import { simulateSlow } from './slow/run.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
 import { Random } from './world/random.js';
-import { isSlowSeed, seedWorldOf, tagWorldOf } from './worlds.js';
+import { isReturnSeed, isSlowSeed, perhapsWithTwoNodes, seedWorldOf, tagWorldOf } from './worlds.js';
 
 export interface SeedTask {
   readonly seed: number;
@@ -60,13 +60,13 @@ export function run(task: Task): Promise<Verdict> {
 
 function simulateSeed(seed: number, kind: SeedTask['kind']): Promise<RunResult> {
   if (kind === 'restarts') return simulateRestarts(seed);
-  if (kind === 'returns') return simulateReturns(returnsPlotOf(seed));
+  if (kind === 'returns' || (kind === 'usual' && isReturnSeed(seed))) return simulateReturns(returnsPlotOf(seed));
   if (kind === 'regions') return simulateRegions(regionsWorldOf(seed));
   if (kind === 'slow' || (kind === 'usual' && isSlowSeed(seed))) {
     const isUsual = new Random(seed ^ 0xde30).chance(DEMOTIONS_SHARE);
     return isUsual ? simulate({ ...seedWorldOf(seed), hasDemotions: true }) : simulateSlow(plotOf(seed));
   }
-  return simulate(kind === 'tags' ? tagWorldOf(seed) : seedWorldOf(seed));
+  return simulate(kind === 'tags' ? tagWorldOf(seed) : perhapsWithTwoNodes(seedWorldOf(seed)));
 }
 
 async function runSeed({ seed, notes: notesShown, kind }: SeedTask): Promise<Verdict> {

@@ -39,6 +39,7 @@ import {
 import { framesOf } from '../../support/frames.js';
 import { withTables } from '../../support/tables.js';
 import { withoutHandOver } from './health-mutations.js';
+import { afterDelete, asBlindWrite, asMember, withoutPlanted } from './return-mutations.js';
 
 export const MUTATIONS = {
   publishUnderOldEpoch: 'epochs grow: a change is published under the number of the epoch before',
@@ -81,6 +82,9 @@ export const MUTATIONS = {
   floorsUntold: 'restarts: rule 65: a copy does not say that it has forgotten deletes',
   staleShown: 'restarts: rule 66: a leader serves the items from before a gap',
   replicasKeepStale: 'restarts: rule 66: only the leader drops the items from before a gap',
+  givenUpKeeps: 'returns: a node that was given up keeps its items',
+  derivedEndsDoubt: 'returns: a derived write at `one` supersedes the value on absent copies',
+  leaseDeletes: 'returns: a fill lease counts as a delete',
   standInsSuffice: 'rule 67: empty stand-ins serve quorums that need the old value',
   refusalAlone: 'rule 68: the leader alone tells an `ifAbsent` that its key exists',
   replacedLeaderVotes: 'rule 69: a replica set that is cut off together goes on serving quorums',
@@ -154,6 +158,8 @@ export function mutatedRequests(bytes: Buffer, mutations: Mutations, native: Nat
 
 function mutatedRequest(bytes: Buffer, mutations: Mutations, native: NativeWorker): Buffer {
   const frame = readRequest(bytes, 0);
+  if (mutations.has('derivedEndsDoubt')) return asBlindWrite(frame, native) ?? bytes;
+  if (mutations.has('leaseDeletes')) return afterDelete(frame, native) ?? bytes;
   const { opcode, flags, extras } = frame;
   const isWrite = opcode === Opcode.SET || opcode === Opcode.DELETE || opcode === Opcode.INCREMENT;
   const [isRead, isTouch] = [opcode === Opcode.GET, opcode === Opcode.TOUCH];
@@ -195,6 +201,7 @@ const withoutNotes = (bytes: Buffer): Buffer =>
 
 /** Rewrites the native code's responses to a client. */
 export function mutatedReplies(bytes: Buffer, mutations: Mutations): Buffer {
+  if (mutations.has('leaseDeletes')) return withoutPlanted(bytes);
   return mutations.has('refuseMoved') ? replaceStatus(bytes, Status.MOVED, Status.REFUSED) : bytes;
 }
 
@@ -280,6 +287,7 @@ export function install(installation: Installation, { arena, self, mutations }: 
     const roles = installation.roles.map((entry) => ((entry & ROLE) === RowRole.RECEIVER ? entry & ~ROLE : entry));
     return arena.install({ ...installation, roles });
   }
+  if (mutations.has('givenUpKeeps')) return arena.install(asMember(installation, self));
   if (mutations.has('quorumStays')) return arena.install({ ...installation, settledRf: 0 });
   if (mutations.has('newCopyVotes')) {
     const roles = installation.roles.map((entry) => (entry === RowRole.RECEIVER ? entry | RowMark.NEXT : entry));
