@@ -27,7 +27,8 @@ Answer Reads::get(const Operation& operation, char* out) {
     const bool isDegraded = (operation.flags & protocol::RequestFlag::LEVEL_MASK) == ReadLevel::DEGRADED;
     const bool isLacking = (answer.hints & protocol::Hint::LACKING) != 0;
     // An absent key may have had any version that its slot has forgotten (docs/internals/replication.md, rule 11).
-    if (isDegraded && !isLacking && answer.version.isZero()) answer.version = view_.slots[operation.slot].floor();
+    if (isDegraded && !isLacking && answer.version.epoch == 0)
+      answer.version = std::max(answer.version, view_.slots[operation.slot].floor());
     // The miss must win against another copy of a hidden item.
     const uint32_t staleBefore = Coverage(view_).staleBefore(operation.slot);
     if (isDegraded && answer.version.epoch < staleBefore) answer.version = Version{staleBefore, 1, 0};

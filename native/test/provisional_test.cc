@@ -185,6 +185,9 @@ TEST("a baseless record does not let in an item that the floor keeps out") {
   cluster.begin();
   CHECK(cluster.takes(increment("k")));
   CHECK(cluster.bringBack("k", {1, check::START_MS << 16, 2}) == Applied::REFUSED_GHOST);
+  cluster.ask(get(1, "leased", LEASE));
+  const Response miss = cluster.run(get(1, "leased", DEGRADED | Flag::WANT_META));
+  CHECK(henge::loadVersion(miss.extras.data()).epoch == 2);
 }
 
 TEST("a counter goes on counting on all copies when its version is saturated, which refuses a comparison") {
