@@ -18,6 +18,13 @@ const HEX_PATTERN = /^[0-9a-f]{28}$/;
 /** Whether a text from outside, such as a header, has the form of a version. */
 export const isVersion = (text: unknown): text is Version => typeof text === 'string' && HEX_PATTERN.test(text);
 
+const NO_EPOCH = '00000000';
+const NODE_AT = 24;
+
+/** Whether a write with this version has left its key in doubt (native/store/provisional.h). */
+export const isProvisional = (version: Version): boolean =>
+  version.startsWith(NO_EPOCH) || version.charAt(NODE_AT) >= '8';
+
 const scratch = Buffer.alloc(HEX_DIGITS / 2);
 
 /** Hot path of getEntry and of conditional writes: one string, no other allocation. */

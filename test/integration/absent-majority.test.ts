@@ -1,9 +1,10 @@
-/** What calls at `quorum` do while a majority of their key's copies is away, and when it has returned or is lost. */
+/** What calls do while a majority of their key's copies is away, and when it has returned or is lost. */
 // @module-tag slow
 import { randomBytes } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { Cluster } from '../../rig/cluster.js';
 import { henge } from '../../rig/command.js';
+import { HengeSessionStore } from '../../src/adapters/session/index.js';
 import { Henge, type HengeError, type Version } from '../../src/index.js';
 
 const IDS = Array.from({ length: 120 }, (_, id) => id);
@@ -117,4 +118,68 @@ it('a miss while copies are away deletes nothing of a large value', async () => 
 
   const isWhole = async (id: number) => large.equals((await cache.get<Buffer>(`large:${id}`)) ?? Buffer.alloc(0));
   expect(await each(isWhole, ids)).toEqual(ids.map(() => true));
+});
+
+it('loaders and counters at `one` do not replace the values of two paused nodes, and plain sets do', async () => {
+  await using scene = await start(2);
+  const { cluster, cache, onBoth } = scene;
+  const large = randomBytes(150_000);
+  for (const kind of ['failed', 'loaded', 'large'])
+    await each((id) => cache.set(`{${id}}:${kind}`, 'kept', { protect: true, ttl: '1h' }), onBoth);
+  await scene.loseTwo('paused');
+
+  const all = <T>(value: T): T[] => onBoth.map(() => value);
+  const load = (kind: string, loader: () => string) =>
+    each((id) => cache.getOrSet(`{${id}}:${kind}`, loader, { read: 'primary', ttl: '1h' }), onBoth);
+  const fail = (): string => {
+    throw new Error('the database is down too');
+  };
+  expect(await load('failed', fail)).toEqual(all(expect.any(Error)));
+  expect(await load('loaded', () => 'first')).toEqual(all('first'));
+  expect(await load('loaded', () => 'second')).toEqual(all('first'));
+  for (const count of [1, 2])
+    expect(await each((id) => cache.increment(`{${id}}:count`, 1, { ack: 'one' }), onBoth)).toEqual(all(count));
+  await each((id) => cache.set(`{${id}}:large`, large, { ack: 'one' }), onBoth);
+  for (const name of 'cd') await cluster.node(name).signalAll('SIGCONT');
+
+  const read = (kind: string) => each((id) => cache.get(`{${id}}:${kind}`), onBoth);
+  expect([await read('failed'), await read('loaded'), await read('count')]).toEqual([
+    all('kept'),
+    all('kept'),
+    all(100),
+  ]);
+  expect((await read('large')).map((value) => value instanceof Buffer && large.equals(value))).toEqual(all(true));
+});
+
+it('renewals and saves on a node that missed logouts and starts first do not undo them', async () => {
+  await using cluster = await new Cluster({ hasArenas: true, words: ['--rf=3'] }).bootstrap('abc');
+  await using cache = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 30_000 });
+  await cluster.isInSync();
+  const store = new HengeSessionStore(cache);
+  const cookieFor = (ms: number) => ({ originalMaxAge: ms, expires: new Date(Date.now() + ms) });
+  await each((id) => store.set(`${id}`, { user: 'ada', cookie: cookieFor(600_000) }));
+  await each((id) => cache.touch(`session:${id}`, 600_000, { ack: 'all' }));
+  await cluster.node('c').freeze();
+  // All nodes die before c is declared away, so it cannot know what it has missed.
+  const loggedOut: number[] = [];
+  const early = new HengeSessionStore(cache, { deadlineMs: 1_000 });
+  await each((id) => early.destroy(`${id}`, () => {}).then(() => loggedOut.push(id)));
+  await cluster.kill();
+  expect(loggedOut.length).toBeGreaterThan(0);
+
+  await cluster.node('c').start();
+  await expect.poll(() => each((id) => cache.set(`plain:${id}`, 5, BRIEFLY))).toEqual(IDS.map(() => undefined));
+  const alone = new HengeSessionStore(cache);
+  const visit = async (id: number): Promise<boolean> => {
+    const session = await alone.get(`${id}`);
+    if (session === null) return false;
+    Object.assign(session, { cookie: cookieFor(900_000) });
+    await (id % 2 === 0 ? alone.touch(`${id}`, session) : alone.set(`${id}`, session));
+    return true;
+  };
+  expect(await each(visit, loggedOut)).toContain(true);
+  await Promise.all([cluster.node('a').start(), cluster.node('b').start()]);
+  await cluster.isInSync();
+
+  expect(await each((id) => store.get(`${id}`), loggedOut)).toEqual(loggedOut.map(() => null));
 });

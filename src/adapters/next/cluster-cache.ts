@@ -275,8 +275,10 @@ export class ClusterCache {
 
   /** The copy of a build may have later file times than the build, so instances agree on the earliest. */
   async #earliest(key: string, time: number): Promise<number> {
-    const earliest = Math.min(time, (await this.#keys.get<number>(key, { uncounted: true })) ?? time);
-    await this.#keys.set(key, earliest, { ttl: LIFETIME_MS_MAX, ...LOCAL }).catch(() => {});
+    const entry = await this.#keys.getEntry<number>(key, { uncounted: true });
+    const earliest = Math.min(time, entry?.value ?? time);
+    const condition = entry === undefined ? { ifAbsent: true as const } : { ifVersion: entry.version };
+    await this.#keys.set(key, earliest, { ttl: LIFETIME_MS_MAX, ...condition, ...LOCAL }).catch(() => {});
     return earliest;
   }
 }

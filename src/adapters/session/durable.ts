@@ -1,6 +1,9 @@
 /**
  * Writes that survive the loss of a node. They ask for `quorum` whenever the cluster has enough members for it, and for
  * `one` otherwise: a single default node has one of two copies, and would refuse `quorum` at the deadline.
+ *
+ * The lower level cannot undo a logout that absent nodes hold. A write that rests on a read has a condition, so a node
+ * stores it provisionally (native/store/provisional.h). Only new sessions and logouts may be written without one.
  */
 import { sleep, uptimeMs } from '../../client/base/real-time.js';
 import { type AckLevel, type Henge, HengeError, type Keyspace } from '../../index.js';

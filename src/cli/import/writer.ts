@@ -19,7 +19,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HengeError } from '../../client/base/errors.js';
-import { Limit, type Version } from '../../protocol/index.js';
+import { isProvisional, Limit, type Version } from '../../protocol/index.js';
 import { checksumOf } from './checksum.js';
 import type { Value } from './items.js';
 import type { Journal } from './journal.js';
@@ -319,7 +319,9 @@ export class Writer {
   }
 
   #confirm({ entry, item }: Wish, version: Version): Outcome {
-    if (this.#start === LAST_VERSION) [this.#start, this.#blankSinceStart] = [version, blankTokenOf(version)];
+    // A provisional version is below the marks of earlier clears, so it cannot stand for the start of the run.
+    const isFirst = this.#start === LAST_VERSION && !isProvisional(version);
+    if (isFirst) [this.#start, this.#blankSinceStart] = [version, blankTokenOf(version)];
     this.#settle(entry, version, item && expiryOf(item));
     return item === undefined ? 'deleted' : 'written';
   }

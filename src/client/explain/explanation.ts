@@ -48,7 +48,7 @@ export interface ExplainedValue {
   readonly isProtected: boolean;
   /** The version that reads get. */
   readonly version: Version;
-  /** Milliseconds since that version was written. */
+  /** Milliseconds since that version was written. For a provisional write it may be the age of the value before. */
   readonly ageMs: number;
   /** Milliseconds until the value is removed, its stale time included; null if it never expires. */
   readonly ttlMs: number | null;

@@ -2,9 +2,12 @@
  * Makes an upload the value of its key: seals the chunks, writes the head, and deletes the chunks of the value that it
  * replaced. The head is written on the condition that the key is still as it was just read. So even among concurrent
  * writers, exactly one knows each replaced head, and deletes its chunks.
+ *
+ * A plain set must still be a blind write, which alone ends a key's doubt (native/store/provisional.h). So if the
+ * conditional write of its head turns out to be provisional, the head is written once more without a condition.
  */
 
-import { Encoding, RequestFlag } from '../../protocol/index.js';
+import { Encoding, isProvisional, RequestFlag, type Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
 import { TTL_AT } from '../calls/extras.js';
@@ -17,6 +20,8 @@ import { type Upload, unapplied } from './upload.js';
 const RACES_MAX = 16;
 const CONDITIONS = RequestFlag.IF_ABSENT | RequestFlag.IF_VERSION;
 const VERSION_AT = 8;
+/** How a key in doubt refuses a condition: above level `one`, and at a saturated version. */
+const IN_DOUBT: readonly HengeError['code'][] = ['NOT_ENOUGH_REPLICAS', 'NOT_READY'];
 
 /** `set` is the caller's request; its value is replaced by the head, inside its tags. Resolves as `set` would. */
 export async function commit(chunks: Chunks, job: Job, upload: Upload, set: Draft): Promise<unknown> {
@@ -31,13 +36,15 @@ export async function commit(chunks: Chunks, job: Job, upload: Upload, set: Draf
     const answer = await chunks.send<unknown>(draft).catch((error: unknown) => {
       upload.mayHaveHead = error instanceof HengeError && error.maybeApplied;
       // A plain set must not wait for the absent copies of the old value. Its next try has no condition.
-      const lacksCopies = error instanceof HengeError && error.code === 'NOT_ENOUGH_REPLICAS' && !error.maybeApplied;
+      const lacksCopies = error instanceof HengeError && IN_DOUBT.includes(error.code) && !error.maybeApplied;
       if (!mayRace || !lacksCopies) throw error;
       races = RACES_MAX;
     });
     if (answer === undefined && mayRace) continue;
     if (answer === undefined && isConditional) return undefined;
     upload.mayHaveHead = true;
+    const isBlind = mayRace && (set.flags & RequestFlag.KEEP_TTL) === 0;
+    if (isBlind && isProvisional(answer as Version)) await chunks.send(copyOfDraft({ ...set, encoding, value: bytes }));
     if (old?.head !== undefined) await chunks.deleteAll(job, old.head);
     return isConditional ? answer : undefined;
   }

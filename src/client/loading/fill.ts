@@ -8,7 +8,7 @@
  * is of this machine's clock, so clock skew between machines changes how long a value is fresh.
  */
 
-import { RequestFlag, type Version } from '../../protocol/index.js';
+import { isProvisional, RequestFlag, type Version } from '../../protocol/index.js';
 import { abortable } from '../base/abort.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
@@ -324,10 +324,12 @@ export class Fill<T = unknown> {
       this.base.unstored(this.task.key, this.start.cacheError ?? new HengeError('NOT_READY', why));
       return undefined;
     }
-    const { protect, ack, deadlineMs } = options;
+    const { protect, deadlineMs } = options;
     const ttl = itemTtlMsOf(options, ttlMs);
     const freshUntil = ttl === ttlMs ? undefined : Date.now() + ttlMs;
     const ifVersion = this.token;
+    // A key in doubt refuses a fill above level `one`. At `one` the value is cached, and loses against absent copies.
+    const ack = ifVersion && isProvisional(ifVersion) ? 'one' : options.ack;
     const write = ifVersion
       ? { ifVersion, ttl, protect, ack, deadlineMs }
       : { ifAbsent: true, ttl, protect, ack, deadlineMs };

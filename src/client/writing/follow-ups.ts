@@ -47,7 +47,7 @@ export interface Write {
 }
 
 /** What a key holds. */
-interface Look {
+export interface Look {
   readonly item: Found | undefined;
   readonly isValue: boolean;
 }
@@ -63,10 +63,10 @@ export class FollowUps {
     private readonly overwrites: Overwrites,
   ) {}
 
-  /** Whether the key of a write that is not sent yet has a value. Undefined: this client cannot tell. */
-  async hasValue(draft: Draft): Promise<boolean | undefined> {
+  /** What the key of a write that is not sent yet holds. Undefined: this client cannot tell. */
+  lookBefore(draft: Draft): Promise<Look | undefined> {
     const question = questionOf(draft, this.parts.fleet.now + draft.deadlineMs);
-    return (await this.#look(question).catch(ignoreUnreadable))?.isValue;
+    return this.#look(question).catch(ignoreUnreadable);
   }
 
   /** The result of a write that the node has applied. */

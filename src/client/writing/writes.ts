@@ -50,9 +50,10 @@ export class Writes implements Issuer {
   /** A large value looks at its key first: the upload may be needless, and the chunks must know their expiry. */
   async issueInSteps(draft: Draft): Promise<Sent> {
     const dependsOnKey = (draft.flags & (IF_ABSENT | KEEP_TTL)) !== 0 && (draft.flags & IF_VERSION) === 0;
-    const hasValue = dependsOnKey ? await this.#followUps.hasValue(draft) : undefined;
-    if (hasValue && (draft.flags & IF_ABSENT) !== 0) return { answer: undefined };
-    if (hasValue === false) draft.flags &= ~KEEP_TTL;
+    const look = dependsOnKey ? await this.#followUps.lookBefore(draft) : undefined;
+    if (look?.isValue && (draft.flags & IF_ABSENT) !== 0) return { answer: undefined };
+    // A missing key keeps the flag: without it the write would be blind, although absent copies may have a value.
+    if (look?.item !== undefined && !look.isValue) draft.flags &= ~KEEP_TTL;
     const sequel = this.#prepare(draft);
     draft.sequel = (draft.flags & (IF_ABSENT | IF_VERSION)) === 0 ? undefined : sequel;
     return this.parts.large.issueInSteps(draft);
