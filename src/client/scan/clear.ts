@@ -96,11 +96,13 @@ const whyNotReady = ({ ackFlags }: Clear): [HengeErrorCode, string] =>
 async function begin(fleet: Fleet, nodes: readonly string[], clear: Clear): Promise<[node: string, Progress]> {
   const node = nodes.find((one) => !fleet.isSlow(one)) ?? nodes.find((one) => !isDoubtful(fleet, one)) ?? nodes[0];
   if (node === undefined) throw nobodyPresent();
+  const link = fleet.linkNamed(node);
   try {
     return [node, await advance(fleet, node, { ...clear, deadlineMs: clear.markMs ?? clear.deadlineMs }, START)];
   } catch (error) {
     const present = await nodesOf(fleet, clear.deadlineMs);
-    if (present.includes(node)) throw error;
+    // A node that has left and joined again has another link.
+    if (present.includes(node) && fleet.linkNamed(node) === link) throw error;
     const others = nodes.filter((other) => present.includes(other));
     return begin(fleet, others, clear);
   }

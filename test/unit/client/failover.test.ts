@@ -254,6 +254,20 @@ describe('a node that leaves the cluster', () => {
     for (const server of others) server.push(topologyOf(others, 3, { rf: 2 }));
     expect(await Promise.all([write, read])).toEqual([undefined, 1]);
   });
+
+  it('and joins again at once fails no clear that was waiting for it', async () => {
+    const servers = ['a', 'b', 'c'].map((name) => cluster.server(name));
+    const refuseClears = (frame: RequestFrame) =>
+      frame.opcode === Opcode.CLEAR ? { status: Status.NOT_READY } : ('serve' as const);
+    cluster.server('a').intercept = refuseClears;
+    const clearing = client.clear({ deadlineMs: 5_000 });
+    await until(() => cluster.server('a').count(Opcode.CLEAR) >= 6);
+    await client.get(cluster.keysOf(['a'], 1)[0] as string);
+    cluster.server('a').intercept = () => 'serve';
+    cluster.server('b').push(topologyOf(servers.slice(1), 2, { rf: 2 }));
+    cluster.server('b').push(topologyOf(servers, 3, { rf: 2 }));
+    expect(await clearing).toBe(0);
+  });
 });
 
 describe('a node that answers no call in time', () => {
