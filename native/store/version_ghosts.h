@@ -1,11 +1,13 @@
 // Version ghosts: the versions of a segment's evicted and expired items, so that an older copy of such an item cannot
 // come back from a replica (docs/internals/replication.md, rule 11). They take 0.4 % of the memory.
 //
-// The table has (hash, version) in sets of four; each set is a queue, newest first. When a new ghost displaces an old
-// one, the old one's version raises the floor of its slot. From then on an item of an absent key that is not above the
-// floor is taken only from the slot's leader.
+// The table has (hash, version) in sets of four, the latest ghost first. A ghost that is displaced raises the floor of
+// its slot. From then on an item of an absent key that is not above the floor is taken only from the slot's leader.
 //
-//   set, 96 B:   newest  [hash 8 | time 8 | epoch 4 | node 2 | slot 2] [..] [..] [..]  oldest     hash 0 = no entry
+// The ghost with the lowest version is displaced, which keeps the floors low. A floor above a lagging copy's watermark
+// costs that copy all its items in a failover, and a whole slot in a catch-up.
+//
+//   set, 96 B:   [hash 8 | time 8 | epoch 4 | node 2 | slot 2] [..] [..] [..]     hash 0 = no entry
 #pragma once
 
 #include <cstring>
@@ -49,7 +51,9 @@ class VersionGhosts {
     if (sets_ == 0) return false;
     Ghost* set = setOf(hash);
     uint32_t last = 0;
-    while (last + 1 < WAYS && set[last].hash != nonZero(hash)) last++;
+    for (uint32_t i = 1; i < WAYS && set[last].hash != nonZero(hash); i++) {
+      if (set[i].hash == nonZero(hash) || set[i].version() < set[last].version()) last = i;
+    }
     *displaced = set[last];
     memmove(set + 1, set, last * sizeof(Ghost));
     set[0] = Ghost{nonZero(hash), version.time, version.epoch, version.node, slot};
