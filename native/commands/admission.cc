@@ -46,7 +46,7 @@ bool Admission::mayReadCopy(const Operation& operation, Answer* answer) const {
     const bool isRecent = isAttached && !lagsBehind(view_, leader, store_.chunkMs());
     return isRecent || refuse(answer, protocol::Status::NOT_IN_SYNC);
   }
-  // A node that the client does not ask may have acknowledged writes (docs/internals/replication.md, rules 36 and 71).
+  // A node that the client does not ask may have acknowledged writes (docs/internals/replication.md, rules 12 and 30).
   const bool isProven = (word.flags & SlotFlag::UNPROVEN) == 0 ||
                         (leader < PEERS_MAX && view_.peers[leader].provenEpoch.load() >= word.epoch);
   if (isAttached && isProven) return true;

@@ -41,7 +41,7 @@ class Admission {
     if (__builtin_expect(isPlain && view_.header->fenceAtMs.load(std::memory_order_relaxed) == 0, 1)) return true;
     return mayWriteOther(operation, answer);
   }
-  // Whether absent members may have a newer state of the key (docs/internals/replication.md, rule 67).
+  // Whether absent members may have a newer state of the key (docs/internals/replication.md, rule 21).
   bool isInDoubt(const Index& index, const Operation& operation) const {
     return Coverage(view_).isInDoubt(operation.slot) && isKeyInDoubt(index, operation);
   }

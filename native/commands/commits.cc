@@ -144,7 +144,7 @@ Status Commits::tryCommit(std::vector<Change>* changes, uint8_t level, uint8_t a
   uint64_t growth = 0;
   *bytes = 0;
   for (Change& change : *changes) {
-    assert(change.operation.slot == slot.slot && "rule 25: one lock covers all keys of a commit");
+    assert(change.operation.slot == slot.slot && "rule 8: one lock covers all keys of a commit");
     Entry entry = store_.findLiving(&index, change.operation);
     if (!isAsExpected(change, seenOf(index, entry, change.operation))) return Status::VERSION_MISMATCH;
     if (acksNeeded > 0 && change.isDecisive) change.before = store_.lastVersion(index, entry, change.operation);

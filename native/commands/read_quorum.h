@@ -1,5 +1,5 @@
 // The copies that a degraded read of one slot asks, and the sets of answers that meet every write quorum
-// (docs/internals/replication.md, rule 16). A set of copies has one bit for each rank of the slot's row.
+// (docs/internals/replication.md, rule 24). A set of copies has one bit for each rank of the slot's row.
 //
 //   answers needed            among                                          because a write may be on
 //   RF - Q + 1, in sync       the present members and stand-ins              the copies of an earlier row

@@ -26,7 +26,7 @@ Answer Reads::get(const Operation& operation, char* out) {
     answer.version = store_.versionOfGone(index, operation);
     const bool isDegraded = (operation.flags & protocol::RequestFlag::LEVEL_MASK) == ReadLevel::DEGRADED;
     const bool isLacking = (answer.hints & protocol::Hint::LACKING) != 0;
-    // An absent key may have had any version that its slot has forgotten (docs/internals/replication.md, rule 11).
+    // An absent key may have had any version that its slot has forgotten (docs/internals/replication.md, rule 14).
     if (isDegraded && !isLacking && answer.version.epoch == 0)
       answer.version = std::max(answer.version, view_.slots[operation.slot].floor());
     // The miss must win against another copy of a hidden item.

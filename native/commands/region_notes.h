@@ -1,5 +1,5 @@
 // Notes: how a write under a shared prefix is remembered until the relay has it in the log for other regions
-// (docs/internals/replication.md, rules 57 to 59).
+// (docs/internals/replication.md, rules 41 and 42).
 //
 //   write the note ─▶ write the key ─▶ a majority has the note ─▶ answer the client
 //

@@ -54,8 +54,8 @@ bool isRenewal(const Operation& operation, const Record& record) {
 void assertMayWrite(const Slot& slot, const Version& version, const Version& base) {
   const bool isLeader = slot.state == static_cast<uint8_t>(SlotState::PRIMARY) && (slot.flags & SlotFlag::DEPOSED) == 0;
   assert(isLeader && "rule 4: only the newest leader writes");
-  assert((slot.flags & SlotFlag::GIVEN) == 0 && "rule 32: a slot that was given away takes no writes");
-  assert((slot.flags & SlotFlag::SEALED) == 0 && "rule 29: a sealed slot takes no writes");
+  assert((slot.flags & SlotFlag::GIVEN) == 0 && "rule 34: a slot that was given away takes no writes");
+  assert((slot.flags & SlotFlag::SEALED) == 0 && "rule 33: a sealed slot takes no writes");
   const bool isAbove = version.epoch == slot.epoch && version.time > base.time;
   const bool mayLose = (slot.flags & SlotFlag::POSSIBLE_LOSS) != 0 && isProvisional(version);
   assert((isAbove || mayLose) && "rule 1: a write is stamped above the last one");

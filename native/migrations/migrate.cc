@@ -1,5 +1,5 @@
 // The new arena gets items, tombstones, ghosts and floors, but no slot states. So the node takes over the slots that it
-// leads, and its other copies are joining (docs/internals/replication.md, rule 14). It keeps the old incarnation only
+// leads, and its other copies are joining (docs/internals/replication.md, rule 11). It keeps the old incarnation only
 // if it has everything that the old arena had: otherwise leaders must send it whole slots.
 #include "migrate.h"
 

@@ -8,7 +8,7 @@ namespace henge {
 
 // A slot that another worker is sending counts as missed until that worker declares it in sync. If this node has
 // forgotten a version younger than the oldest missed write, the whole slot must be sent (docs/internals/replication.md,
-// rules 8 and 11).
+// rules 9 and 14).
 PeerBits CatchUp::peerBits(uint16_t node) {
   PeerBits bits{noSlots(view_), noSlots(view_), noSlots(view_)};
   const uint32_t peer = peers_.find(node);

@@ -1,5 +1,5 @@
 // Records which slots a replica lacks, which are being sent to it, and which are in sync
-// (docs/internals/replication.md, rules 7 and 8). src/cluster/worker/catch-up.ts decides what is sent.
+// (docs/internals/replication.md, rules 9 and 11). src/cluster/worker/catch-up.ts decides what is sent.
 #pragma once
 
 #include "hand_over.h"

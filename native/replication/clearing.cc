@@ -33,7 +33,7 @@ void addOnce(std::vector<uint16_t>* nodes, uint16_t node) {
   if (std::find(nodes->begin(), nodes->end(), node) == nodes->end()) nodes->push_back(node);
 }
 
-// A copy that drops its items can vouch for no earlier epoch (docs/internals/replication.md, rule 63).
+// A copy that drops its items can vouch for no earlier epoch (docs/internals/replication.md, rule 19).
 void uncoverBefore(Store& store, uint32_t epoch) {
   changeSlots(store.view(), store.locker(), allSlots(store.view()), [&](uint16_t slot) {
     SlotCoverage* coverage = Coverage(store.view()).find(slot);

@@ -1,4 +1,4 @@
-// One node's part in the clears of the cluster (docs/internals/replication.md, rules 44 to 46).
+// One node's part in the clears of the cluster (docs/internals/replication.md, rules 15 and 16).
 //
 // The node that a client asks takes all present nodes through three rounds, in one epoch (leader_clears.cc):
 //

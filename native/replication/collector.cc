@@ -104,7 +104,7 @@ uint64_t Collector::collectItems(const Extract& wanted, uint64_t from, Collected
     const Record record(view_, entry.offset());
     if (wanted.sinceMs != 0 && writtenAtMs(record.version(), clock >> 16) < wanted.sinceMs) return true;
     // A hidden item would spoil a complete copy, from which it would come back (docs/internals/replication.md, rule
-    // 66).
+    // 20).
     if (store_.isCleared(record) || store_.isHidden(record, place.slot)) return true;
     if (wanted.isHotOnly && Learner::isNew(record.head()->heat)) return true;
     Item item;

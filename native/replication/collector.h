@@ -1,6 +1,6 @@
 // Collects a segment's items as records for another node, and the versions of items that are gone. A replica that was
 // away may still have an item that was deleted or evicted here meanwhile, and must drop it
-// (docs/internals/replication.md, rule 11).
+// (docs/internals/replication.md, rule 14).
 //
 //   cursor   0 .. number of version ghosts     the segment's floors, then its version ghosts
 //            ITEMS_FROM + a walk's cursor      its items and tombstones (store/visit.h)

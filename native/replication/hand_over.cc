@@ -131,7 +131,7 @@ std::string HandOver::acceptLead(uint16_t former, uint32_t epoch, std::string_vi
 // Makes this node the leader of a slot that it was given. The source and all partners are in sync; any other replica is
 // marked for a full resync.
 void HandOver::lead(uint16_t slot, const SlotMoment& before, uint32_t rank) {
-  assert(before.state == SlotState::REPLICA && "rule 29: only a replica in sync accepts a slot");
+  assert(before.state == SlotState::REPLICA && "rule 33: only a replica in sync accepts a slot");
   Row row = view_.rowCopy(slot);
   const uint32_t former = peers_.find(before.leader);
   row.leaderBefore = before.leader;
@@ -199,7 +199,7 @@ void HandOver::noteOpen(uint16_t slot) {
 }
 
 void HandOver::yieldTo(uint16_t slot, const SlotMoment& before, uint32_t rank) {
-  assert((before.state != SlotState::PRIMARY || isGiven(before)) && "rule 29: a leader yields only what it has given");
+  assert((before.state != SlotState::PRIMARY || isGiven(before)) && "rule 33: a leader yields only what it has given");
   Row row = view_.rowCopy(slot);
   row.leaderBefore = before.leader;
   row.heldUntilMs = before.state == SlotState::JOINING || before.state == SlotState::TAKING_OVER ? 0 : SINCE_NOTHING;
@@ -214,7 +214,7 @@ void HandOver::yieldTo(uint16_t slot, const SlotMoment& before, uint32_t rank) {
 }
 
 // Decides which replicas count as acknowledgements for writes that are still pending here
-// (docs/internals/replication.md, rule 35). Every present replica was in sync when the slot was given. If the replica
+// (docs/internals/replication.md, rule 25). Every present replica was in sync when the slot was given. If the replica
 // set is incomplete, only the target is sure to count, and only together with this node's own copy. So this node must
 // stay in the set.
 uint8_t HandOver::heirsAfterGiving(uint16_t slot) const {

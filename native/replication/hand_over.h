@@ -1,15 +1,15 @@
-// Hands slots over within an epoch, during a membership change (docs/internals/replication.md, rules 28 to 34):
+// Hands slots over within an epoch, during a membership change (docs/internals/replication.md, rules 32 to 34):
 //
 //   source   PRIMARY ─seal▶ SEALED: no writes; in-flight frames drain ─give▶ GIVEN: serves nothing ─yield▶ REPLICA
 //   target   REPLICA ─────────────────────────────────────────────────── accept▶ PRIMARY
 //   others   REPLICA; the target's first frame tells them that it leads
 //
 // A slot that keeps its leader but changes replicas is settled in the same way: it is sealed and drained, and from then
-// on the new replica set acknowledges its writes (docs/internals/replication.md, rule 30).
+// on the new replica set acknowledges its writes (docs/internals/replication.md, rule 32).
 //
 // The source (RowMark::FORMER) leads the slot until the hand-over, the target (RowMark::GOAL) from then on. A seal can
 // be opened again at any time. A slot that was given belongs to the target, unless the target refuses it or the next
-// epoch decides otherwise (docs/internals/replication.md, rule 32). A slot changes hands at most once in an epoch:
+// epoch decides otherwise (docs/internals/replication.md, rule 34). A slot changes hands at most once in an epoch:
 // after the target's first frame, a replica refuses late frames of the source.
 #pragma once
 
@@ -63,7 +63,7 @@ class HandOver {
   // Makes this node a replica of slots that `leader` has accepted, or turned out to lead.
   void yield(uint16_t leader, uint32_t epoch, std::string_view slots);
   // Notes that `leader` had every write of this node before it served these slots (docs/internals/replication.md, rule
-  // 35).
+  // 25).
   void noteHeir(uint16_t leader, uint32_t epoch, std::string_view slots);
   // Empty while this node leads the slot.
   Heirs heirsOf(uint16_t slot);

@@ -46,7 +46,7 @@ bool wasHandedUnnoticed(const View& view, const Row& old, const SlotMoment& befo
 }
 
 // Whether a node that may have acknowledged writes is missing from the next row (docs/internals/replication.md, rule
-// 36). The end of a change of members does not count, unless a node is lost with it: every member that stays has been
+// 12). The end of a change of members does not count, unless a node is lost with it: every member that stays has been
 // sent everything before. A peer that is returning may have lost its arena, so it counts as missing.
 bool losesCopy(const Row& old, const Row& next) {
   const auto isOfChange = [](const Row& row) { return (row.entries[0].role & ~RowMark::ROLE) != 0; };
@@ -61,7 +61,7 @@ bool losesCopy(const Row& old, const Row& next) {
   return false;
 }
 
-// Whether this node was returning, and its leader is away now (docs/internals/replication.md, rule 71).
+// Whether this node was returning, and its leader is away now (docs/internals/replication.md, rule 30).
 bool wasBypassed(const Row& old, const Row& next) {
   const auto has = [](const Row& row, uint8_t peer, RowRole role) {
     const int rank = row.rankOf(peer);
@@ -72,7 +72,7 @@ bool wasBypassed(const Row& old, const Row& next) {
 
 // The time up to which a replica has the writes to a slot. The slot may have been handed over without its knowledge,
 // while the source's watermark goes on rising. So the target's watermark counts too (docs/internals/replication.md,
-// rule 38).
+// rule 12).
 uint64_t watermarkOf(const View& view, const Row& row) {
   uint64_t lowest = SINCE_NOTHING;
   for (uint32_t i = 0; i < row.length && i < ROW_MAX; i++) {
@@ -88,28 +88,28 @@ uint64_t watermarkOf(const View& view, const Row& row) {
 // arena that was not closed properly may hold any state.
 void assertTransition(const SlotMoment& before, const SlotMoment& after) {
   const bool keepsRole = isLed(before.state) == isLed(after.state) && isCopy(before.state) == isCopy(after.state);
-  assert(keepsRole && before.epoch == after.epoch && "rule 25: role and epoch change only together with the row");
+  assert(keepsRole && before.epoch == after.epoch && "rule 8: role and epoch change only together with the row");
   const bool isPrimary = after.state == SlotState::PRIMARY;
   const int added = after.flags & ~before.flags;
   const bool seals = (added & SlotFlag::SEALED) != 0;
-  assert((!seals || isPrimary) && "rule 29: only the leader seals a slot");
+  assert((!seals || isPrimary) && "rule 33: only the leader seals a slot");
   const bool wasSealed = (before.flags & SlotFlag::SEALED) != 0;
-  assert((!isPrimary || (added & SlotFlag::GIVEN) == 0 || wasSealed) && "rule 29: only a sealed slot is given away");
-  assert((!isPrimary || (added & SlotFlag::SETTLED) == 0 || wasSealed) && "rule 30: only a sealed slot is settled");
+  assert((!isPrimary || (added & SlotFlag::GIVEN) == 0 || wasSealed) && "rule 33: only a sealed slot is given away");
+  assert((!isPrimary || (added & SlotFlag::SETTLED) == 0 || wasSealed) && "rule 32: only a sealed slot is settled");
 }
 
 // Checks the state in which an epoch leaves a slot.
 void assertInstalled(const SlotMoment& before, const SlotMoment& after, const SlotArrival& arrival) {
   const bool stays = before.state == after.state && isContiguous(before, after.epoch);
-  assert((after.state != SlotState::REPLICA || stays) && "rule 7: no epoch makes a replica in sync");
+  assert((after.state != SlotState::REPLICA || stays) && "rule 11: no epoch makes a replica in sync");
   const bool needsNoFailover = (stays && !isGiven(before)) || arrival.isFounding || arrival.isAlone;
-  assert((after.state != SlotState::PRIMARY || needsNoFailover) && "rule 15: a new leader takes over before it serves");
+  assert((after.state != SlotState::PRIMARY || needsNoFailover) && "rule 18: a new leader takes over before it serves");
 }
 
 // One store: if the process dies, the state is the old one or the new one.
 void setState(const View& view, uint16_t slot, const SlotMoment& moment) {
   const bool isLocked = view.segments[view.segmentOf(slot)].lock.load(std::memory_order_relaxed) != 0;
-  assert(isLocked && "rule 25: a slot's state changes under its segment's lock");
+  assert(isLocked && "rule 8: a slot's state changes under its segment's lock");
   Slot fresh = view.slots[slot];
   fresh.epoch = moment.epoch;
   fresh.state = static_cast<uint8_t>(moment.state);
@@ -120,7 +120,7 @@ void setState(const View& view, uint16_t slot, const SlotMoment& moment) {
   view.header->slotChanges.fetch_add(1, std::memory_order_release);
 }
 
-// Keeps a slot's coverage in step with its state (docs/internals/replication.md, rule 63).
+// Keeps a slot's coverage in step with its state (docs/internals/replication.md, rule 19).
 void cover(const View& view, uint16_t slot, const SlotMoment& moment) {
   SlotCoverage* coverage = Coverage(view).find(slot);
   if (coverage == nullptr) return;

@@ -1,5 +1,5 @@
 // Installs an epoch in a node's store. Each slot's state, its row and the bits of its replicas (peers.h) change
-// together, under the segment's lock (docs/internals/replication.md, rules 14 and 25). The primary process installs, or
+// together, under the segment's lock (docs/internals/replication.md, rules 8 and 11). The primary process installs, or
 // any worker that learns of an epoch first.
 //
 // One process installs at a time, under a lock that names it. If that process dies half way, some slots are in the new

@@ -51,7 +51,7 @@ Applied Intake::accept(Item item, const Arrival& arrival) {
 }
 
 // Compares a version from another node with the key's present one, or with what is remembered of an absent key
-// (docs/internals/replication.md, rule 11).
+// (docs/internals/replication.md, rule 14).
 Applied Intake::judge(const Entry& entry, const KeyPlace& place, const Version& version, bool isLeaders) const {
   if (entry.exists()) {
     const Version present = Record(view_, entry.offset()).version();
@@ -173,7 +173,7 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
     }
     noteArrival(item, entry, place.slot);
     // An item from a node that does not lead may be stale, however young this copy is (docs/internals/replication.md,
-    // rule 63).
+    // rule 19).
     if (SlotCoverage* coverage = isWanted ? nullptr : Coverage(view_).find(place.slot))
       coverage->firstHeldIn = std::min(coverage->firstHeldIn, std::max(view_.asWritten(item.version).epoch, 1U));
     Draft draft = draftOf(item, place, entry, chain);

@@ -1,4 +1,4 @@
-// Notices that another quorum may have taken this node's place (docs/internals/replication.md, rule 69).
+// Notices that another quorum may have taken this node's place (docs/internals/replication.md, rule 5).
 //
 // Replicas refuse a leader of an old epoch, but only if they know the new one. A whole replica set that is cut off or
 // paused would go on confirming its own reads, while stand-ins take writes to the same keys. That needs two things: the

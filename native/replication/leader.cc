@@ -266,7 +266,7 @@ uint64_t Leader::openWrite(Pending pending) {
 void Leader::send(const Written& written, uint64_t ticket) {
   for (uint8_t i = 0; i < written.linkCount; i++) {
     const bool isVoter = (written.voters >> i & 1) != 0;
-    assert(links_[written.links[i]] != nullptr && "rule 5: a write is in flight only on a link that is up");
+    assert(links_[written.links[i]] != nullptr && "rule 9: a write is in flight only on a link that is up");
     sendTo(*links_[written.links[i]], written, isVoter ? ticket : NO_TICKET);
   }
 }
@@ -277,7 +277,7 @@ void Leader::sendTo(Link& link, const Written& written, uint64_t ticket) {
 }
 
 // Tells replicas which items clients read, so that they keep them when memory is full (docs/internals/replication.md,
-// rule 39).
+// rule 13).
 void Leader::sendUses() {
   for (const Use& use : store_.uses()) {
     uint8_t links[ROW_MAX];
@@ -327,7 +327,7 @@ void Leader::vote(int link, uint64_t ticket, bool isFor) {
   if (pending == nullptr) return;
   if (pending->kind == Pending::Kind::WRITE) return voteOnWrite(pending, static_cast<size_t>(link), isFor);
   if (pending->kind == Pending::Kind::CLEAR) return fail(*pending);
-  assert(pending->outstanding > 0 && "rule 17: each replica votes once on a quorum read");
+  assert(pending->outstanding > 0 && "rule 23: each replica votes once on a quorum read");
   pending->outstanding--;
   if (isFor) pending->needed--;
   if (pending->needed == 0) confirm(*pending);
@@ -372,7 +372,7 @@ void Leader::askOthers(uint64_t nowMs) {
 //
 // Acknowledgements count as long as this node leads without a gap. When another node leads, the next leader counts as
 // one acknowledgement; if this node handed the slot over, every partner does. Later leaders do not count: the one in
-// between may have changed the key without having seen the write (docs/internals/replication.md, rule 35).
+// between may have changed the key without having seen the write (docs/internals/replication.md, rule 25).
 bool Leader::askOthersFor(uint64_t ticket) {
   Pending* pending = pendings_.find(ticket);
   const uint32_t leaderEpoch = copies_.slots.leaderEpochOf(pending->slot);
@@ -403,7 +403,7 @@ void Leader::askVoters(Pending* pending) {
 }
 
 // Sends a write with too few voters to the replicas that may vote after the slot's hand-over. The hand-over does not
-// wait for a stand-in's catch-up, and afterwards this node can send nothing (docs/internals/replication.md, rule 35).
+// wait for a stand-in's catch-up, and afterwards this node can send nothing (docs/internals/replication.md, rule 25).
 void Leader::askAhead(Pending* pending) {
   const Row row = store_.view().rowCopy(pending->slot);
   if ((row.entries[0].role & RowMark::FORMER) == 0) return;
@@ -440,7 +440,7 @@ bool Leader::failIfHopeless(const Pending& pending) {
 
 // Takes back the acknowledgements of replicas that have no vote any more, because the slot's row has changed. Otherwise
 // some of the old row and some of the new one could add up to a majority of neither (docs/internals/replication.md,
-// rule 28).
+// rule 32).
 void Leader::dropVotes(Pending* pending) {
   for (uint32_t link = 0; pending->acknowledged.any() && link < PEERS_MAX; link++) {
     if (!pending->acknowledged.test(link) || copies_.links.hasVote(pending->slot, link)) continue;
@@ -450,7 +450,7 @@ void Leader::dropVotes(Pending* pending) {
 }
 
 // A write from before the replication factor fell would wait for copies that are gone (docs/internals/replication.md,
-// rule 48).
+// rule 35).
 void Leader::lowerNeed(Pending* pending) {
   const uint32_t acks = copies_.links.acksFor(pending->level, pending->slot);
   const auto acknowledged = static_cast<uint32_t>(pending->acknowledged.count());
@@ -461,7 +461,7 @@ void Leader::lowerNeed(Pending* pending) {
 
 void Leader::confirm(const Pending& pending) {
   const bool isReplicated = pending.needed == 0 && (pending.acknowledged.any() || pending.isLowered);
-  assert((pending.kind != Pending::Kind::WRITE || isReplicated) && "rule 28: a write needs all votes of its level");
+  assert((pending.kind != Pending::Kind::WRITE || isReplicated) && "rule 32: a write needs all votes of its level");
   verdicts_.confirmed(pending);
   pendings_.close(pending.ticket);
 }

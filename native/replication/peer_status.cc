@@ -23,7 +23,7 @@ bool needsOldWatermark(const View& view, uint32_t peer) {
 }  // namespace
 
 // An item's expiry is a moment of its node's clock, so it must be converted. Versions need no conversion: each leader
-// stamps above every version that it has seen (docs/internals/replication.md, rule 2).
+// stamps above every version that it has seen (docs/internals/replication.md, rule 1).
 uint64_t PeerStatus::inOwnTime(uint64_t theirMs, uint16_t node) const {
   const uint32_t peer = peers_.find(node);
   if (peer == NO_PEER) return theirMs;
@@ -142,7 +142,7 @@ uint64_t PeerStatus::owedSinceMs(uint16_t node) const {
 }
 
 // The slot was given to this peer, which has since lost its arena: it may have led, and cannot say so. Nobody leads the
-// slot until the next epoch, whose failover asks all replicas (docs/internals/replication.md, rule 32).
+// slot until the next epoch, whose failover asks all replicas (docs/internals/replication.md, rule 34).
 void PeerStatus::abandonIfGiven(uint16_t slot, uint32_t peer) {
   const SlotMoment moment = momentOf(view_, slot);
   const int rank = peers_.rankOf(slot, peer);

@@ -6,7 +6,7 @@
 
 namespace henge {
 
-// A replica that may lack older writes than this serves no `nearest` reads (docs/internals/replication.md, rule 72).
+// A replica that may lack older writes than this serves no `nearest` reads (docs/internals/replication.md, rule 12).
 constexpr uint64_t NEAREST_LAG_MS_MAX = 2'000;
 
 // Whether that holds for the slots that the peer at this place of the table leads. HOT: for each `nearest` read.
@@ -38,10 +38,10 @@ class PeerStatus {
   // Records the incarnation of a node's arena. True: it has changed, so the node was marked for a full resync.
   bool meet(uint16_t node, uint64_t incarnation);
   // The time up to which `node` has every write of the slots that this node leads (docs/internals/replication.md, rule
-  // 38). Only slots in which the node may consider itself in sync count. Node 0: every node.
+  // 12). Only slots in which the node may consider itself in sync count. Node 0: every node.
   uint64_t watermarkMs(uint16_t node = 0) const;
   // Whether a node has every write that this node made in earlier epochs, in the same slots
-  // (docs/internals/replication.md, rule 36). Heartbeats carry the result.
+  // (docs/internals/replication.md, rule 12). Heartbeats carry the result.
   bool hasAllBefore(uint16_t node) const;
   // On the replica: records that hasAllBefore() was true on `leader` in this epoch.
   void noteProven(uint16_t leader, uint32_t epoch);

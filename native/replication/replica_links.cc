@@ -16,7 +16,7 @@ uint32_t acksOf(uint8_t level, uint32_t rf) {
 }
 
 // Notes a write that an absent member misses, if the row has no quorum of two nodes or more. Later leaders assume that
-// such a row took no writes unless they are told (docs/internals/replication.md, rule 64).
+// such a row took no writes unless they are told (docs/internals/replication.md, rule 19).
 void noteIfLone(const View& view, uint16_t slot) {
   const uint32_t epoch = view.slots[slot].epoch;
   if (view.header->loneWriteEpoch.load(std::memory_order_relaxed) >= epoch) return;
@@ -50,7 +50,7 @@ void ReplicaLinks::close(int link) {
 void ReplicaLinks::acknowledge(int link, uint32_t count) {
   if (links_[link].ring < 0) return;
   const auto ring = static_cast<uint32_t>(links_[link].ring);
-  assert(count <= rings_.used(ring) && "rule 5: every write that was sent is noted as in flight");
+  assert(count <= rings_.used(ring) && "rule 9: every write that was sent is noted as in flight");
   rings_.pop(ring, count);
 }
 
@@ -103,9 +103,9 @@ bool ReplicaLinks::needsAcks(uint8_t level, uint16_t slot, uint32_t acks) const 
 }
 
 // Called before the write is published. For each replica the write is in flight or missed
-// (docs/internals/replication.md, rules 5 and 6).
+// (docs/internals/replication.md, rule 9).
 void ReplicaLinks::noteWrite(uint16_t slot, uint64_t ms, Written* written) {
-  assert(holdsLock(view_, locker_, slot) && "rule 25: a write and the note of its replicas share one lock");
+  assert(holdsLock(view_, locker_, slot) && "rule 8: a write and the note of its replicas share one lock");
   written->linkCount = 0;
   written->voters = 0;
   eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry& entry) {
@@ -120,14 +120,14 @@ void ReplicaLinks::noteWrite(uint16_t slot, uint64_t ms, Written* written) {
 }
 
 void ReplicaLinks::noteSent(int link, uint16_t slot, uint64_t ms) {
-  assert(holdsLock(view_, locker_, slot) && "rule 29: a frame is noted under the lock that seals its slot");
-  assert(canSend(static_cast<uint32_t>(link)) && "rule 6: a full link gets no more writes");
+  assert(holdsLock(view_, locker_, slot) && "rule 33: a frame is noted under the lock that seals its slot");
+  assert(canSend(static_cast<uint32_t>(link)) && "rule 9: a full link gets no more writes");
   rings_.push(static_cast<uint32_t>(links_[link].ring), slot, ms);
 }
 
 void ReplicaLinks::notePassedOn(uint16_t slot, uint16_t sender, uint64_t ms) {
   if (sender == 0 || !peers_.isLedHere(slot)) return;
-  assert(holdsLock(view_, locker_, slot) && "rule 8: a write is marked as missed under the lock that applies it");
+  assert(holdsLock(view_, locker_, slot) && "rule 9: a write is marked as missed under the lock that applies it");
   eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry& entry) {
     if (view_.nodeOf(entry) != sender) peers_.miss(slot, peer, ms);
   });

@@ -29,7 +29,7 @@ void changeSlots(View& view, Locker& locker, std::string_view slots, Change chan
 
 // Whether an acknowledgement of the row's entry with this role counts towards a level. While the list of members
 // changes, the old row counts until the slot is handed over or settled, and the new row from then on
-// (docs/internals/replication.md, rule 28).
+// (docs/internals/replication.md, rule 32).
 inline bool isVoterOf(const Row& row, uint8_t role, bool isSettled) {
   const uint8_t leaders = row.entries[0].role;
   if ((leaders & RowMark::HOME) != 0 && !isSettled) return roleOf(role) != RowRole::RECEIVER;

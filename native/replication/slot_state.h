@@ -1,6 +1,6 @@
-// The states of a slot on one node, and every change from one to the next (docs/internals/replication.md, rules 7, 14
-// and 15). Pure functions; the callers hold the segment's lock. The table shows the next state when an epoch is
-// installed, and when a process resumes an arena that may have lost writes:
+// The states of a slot on one node, and every change from one to the next (docs/internals/replication.md, rules 11 and
+// 18). Pure functions; the callers hold the segment's lock. The table shows the next state when an epoch is installed,
+// and when a process resumes an arena that may have lost writes:
 //
 //   state        epoch: this node leads      epoch: it has a replica      epoch: no copy       resumed, in doubt
 //   NONE         TAKING_OVER, first PRIMARY  JOINING                      NONE                 NONE

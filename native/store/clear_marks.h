@@ -1,5 +1,5 @@
 // Clear marks: range tombstones. A mark says that all items with a prefix are deleted, up to a version
-// (docs/internals/replication.md, rules 44 to 46). A covered item is invisible at once, and a sweep removes it later.
+// (docs/internals/replication.md, rules 15 and 16). A covered item is invisible at once, and a sweep removes it later.
 //
 // The marks are a table in shared memory, under a lock of their own that may be taken under a segment's. Each worker
 // looks keys up in a sorted copy. A mark has the hash and length of its prefix, so all marks have one size, and one

@@ -1,6 +1,6 @@
-// The epochs whose writes this arena has, for each slot (docs/internals/replication.md, rules 63 to 67). A slot's state
+// The epochs whose writes this arena has, for each slot (docs/internals/replication.md, rules 18 to 21). A slot's state
 // says only whether the copy is in sync now. These numbers outlast restarts and missed epochs, so that a leader without
-// a copy in sync can tell which items may be stale. src/cluster/worker/gaps.ts does that.
+// a copy in sync can tell which items may be stale. src/cluster/worker/failover.ts does that.
 //
 // The tables are cut from a region when the node first has a peer. Until then every entry reads as zeros.
 #pragma once
@@ -48,7 +48,7 @@ class Coverage {
   uint32_t unsureBefore(uint16_t slot) const { return isInDoubt(slot) ? readUnsureBefore(slot) : 0; }
   bool hides(uint16_t slot, std::string_view key, const Version& version) const;
   bool hides(uint16_t slot, const Record& record) const;
-  // Refuses items of earlier epochs from now on, unless the slot's leader sends them (rule 11).
+  // Refuses items of earlier epochs from now on, unless the slot's leader sends them (rule 14).
   void raiseFloor(uint16_t slot, uint32_t epoch) const;
 
  private:

@@ -1,5 +1,5 @@
 // The keys whose versions a leader has forgotten while it waits for absent copies (docs/internals/replication.md, rule
-// 67). A full stand-in soon evicts what it has written. Its floor then refuses every older item, although few of their
+// 21). A full stand-in soon evicts what it has written. Its floor then refuses every older item, although few of their
 // keys were overwritten. A Bloom filter of those keys lets the others in.
 //
 // A provisional write overwrites nothing that absent copies have (provisional.h). The filter has a forgotten

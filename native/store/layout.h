@@ -64,8 +64,8 @@ struct alignas(CACHE_LINE) Segment {
 };
 static_assert(sizeof(Segment) == 128, "two lines: words, then pages");
 
-// A slot's state, and its floor: the newest version that it has forgotten (docs/internals/replication.md, rules 11 and
-// 25). Under its segment's lock. The first eight bytes change in one store.
+// A slot's state, and its floor: the newest version that it has forgotten (docs/internals/replication.md, rules 8 and
+// 14). Under its segment's lock. The first eight bytes change in one store.
 struct alignas(8) Slot {
   uint32_t epoch;
   uint8_t state;
@@ -408,7 +408,7 @@ struct alignas(4096) Header {
   std::atomic<uint32_t> watchingPlaces;  // bits of the workers that have watchers (events.h), and
   std::atomic<uint32_t> toldPlaces;      // of those among them that have events to read
   // While the replication factor changes: the factor of settled slots; otherwise 0. And the epoch in which it or `rf`
-  // last changed (docs/internals/replication.md, rule 48). Both are 0 in an arena of an older release.
+  // last changed (docs/internals/replication.md, rule 35). Both are 0 in an arena of an older release.
   std::atomic<uint32_t> settledRf;
   std::atomic<uint32_t> rfEpoch;
   std::atomic<uint64_t> leaseOverdueAtMs;  // monotonic; 0: never (replication/isolation.h)

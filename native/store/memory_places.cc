@@ -42,7 +42,7 @@ void Memory::leavePlace(uint32_t place) {
 }
 
 // Frees a place. Writes that its worker had in flight may not have arrived: they count as missed
-// (docs/internals/replication.md, rule 5).
+// (docs/internals/replication.md, rule 9).
 void Memory::release(uint32_t place, Locker& locker) {
   const uint32_t word = lockWord(place, view_.places[place].incarnation.load());
   Rings(view_).loseAll(word, locker);

@@ -1,5 +1,5 @@
 // What the replicas of other nodes (*peers*) lack of the slots that this node leads. Each peer has five bits for each
-// slot (docs/internals/replication.md, rules 5 to 8):
+// slot (docs/internals/replication.md, rules 9 and 11):
 //
 //   missed   the replica lacks writes; none of them is older than the peer's `since`
 //   whole    the whole slot must be sent

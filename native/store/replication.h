@@ -33,29 +33,29 @@ namespace SlotFlag {
 // Led here: acknowledged writes may be missing, since too few nodes answered the take-over.
 constexpr uint8_t POSSIBLE_LOSS = 1;
 // REPLICA: its leader is silent. JOINING, TAKING_OVER or NONE: this node was in sync, or led, under the former leader,
-// so its answer counts in a take-over (docs/internals/replication.md, rule 15).
+// so its answer counts in a take-over (docs/internals/replication.md, rule 18).
 constexpr uint8_t DETACHED = 2;
 // Led here: items from the take-over are not on a majority yet, so no quorum is served.
 constexpr uint8_t MERGING = 4;
 // MERGING's bit in a replica. Another node has left the row, and the leader has not said since that this replica has
 // everything. Until it does, the replica does not count as in sync if the leader is lost
-// (docs/internals/replication.md, rule 36).
+// (docs/internals/replication.md, rule 12).
 constexpr uint8_t UNPROVEN = MERGING;
 // Led here: another node leads in a newer epoch, which is not installed here yet.
 constexpr uint8_t DEPOSED = 8;
 // Led here, and about to be handed over. SEALED: takes no writes, and can be opened again. GIVEN: was offered to the
-// next leader, and cannot be taken back (docs/internals/replication.md, rule 32).
+// next leader, and cannot be taken back (docs/internals/replication.md, rule 34).
 constexpr uint8_t SEALED = 16;
 constexpr uint8_t GIVEN = 32;
 // GIVEN's bit in a slot that another node leads. This node handed the slot to that leader, and every copy had all
-// writes of this node (docs/internals/replication.md, rule 35).
+// writes of this node (docs/internals/replication.md, rule 25).
 constexpr uint8_t HANDED = GIVEN;
 // A copy has heard the slot's next leader in this epoch, and refuses late frames of the former one.
 constexpr uint8_t GOAL_HEARD = 64;
 // Led here by the old list of members and by the new one. The copies of the new list acknowledge writes now.
 constexpr uint8_t SETTLED = 128;
 // SETTLED's bit in a slot that another node leads. That leader has all writes that this node made in earlier epochs
-// (docs/internals/replication.md, rule 35).
+// (docs/internals/replication.md, rule 25).
 constexpr uint8_t INHERITED = SETTLED;
 }  // namespace SlotFlag
 

@@ -1,5 +1,5 @@
 // Writes in flight from a worker to a peer. They are noted in shared memory, so they are known after the worker's death
-// (docs/internals/replication.md, rule 5).
+// (docs/internals/replication.md, rule 9).
 //
 // Each link, of one worker to one peer, has a ring. An entry is added under the lock of the slot's segment, before the
 // write is published, and removed when the peer has acknowledged it. A peer answers a link's frames in order, so the

@@ -191,7 +191,7 @@ void Store::noteEvent(uint8_t kind, const Record& record) {
 }
 
 // Stamps a version above everything stamped or applied in this segment, and above everything remembered of the key
-// (docs/internals/replication.md, rules 1 and 11).
+// (docs/internals/replication.md, rules 1 and 14).
 Version Store::stamp(Segment* segment, uint16_t slot, uint64_t hash, const Version& before) {
   const Slot& word = view_.slots[slot];
   uint64_t time = nowMs_ << 16;

@@ -1,5 +1,5 @@
 // Version ghosts: the versions of a segment's evicted and expired items, so that an older copy of such an item cannot
-// come back from a replica (docs/internals/replication.md, rule 11). They take 0.4 % of the memory.
+// come back from a replica (docs/internals/replication.md, rule 14). They take 0.4 % of the memory.
 //
 // The table has (hash, version) in sets of four, the latest ghost first. A ghost that is displaced raises the floor of
 // its slot. From then on an item of an absent key that is not above the floor is taken only from the slot's leader.

@@ -93,8 +93,8 @@ TEST("a write aborts on a replica, and on a leader that is deposed or has sealed
     };
   };
   CHECK(abortsWith("rule 4:", writeAfter({SlotFlag::DEPOSED})));
-  CHECK(abortsWith("rule 29: a sealed slot", writeAfter({SlotFlag::SEALED})));
-  CHECK(abortsWith("rule 32:", writeAfter({SlotFlag::SEALED, SlotFlag::GIVEN})));
+  CHECK(abortsWith("rule 33: a sealed slot", writeAfter({SlotFlag::SEALED})));
+  CHECK(abortsWith("rule 34:", writeAfter({SlotFlag::SEALED, SlotFlag::GIVEN})));
 }
 
 TEST("a write aborts if its version is not above the key's last one") {
@@ -102,11 +102,11 @@ TEST("a write aborts if its version is not above the key's last one") {
 }
 
 TEST("an acknowledgement aborts if its write was not noted as in flight") {
-  CHECK(abortsWith("rule 5:", [](Pair& nodes) { nodes.leader.copies().links.acknowledge(nodes.link.handle(), 1); }));
+  CHECK(abortsWith("rule 9:", [](Pair& nodes) { nodes.leader.copies().links.acknowledge(nodes.link.handle(), 1); }));
 }
 
 TEST("a frame for a full link aborts") {
-  CHECK(abortsWith("rule 6:", [](Pair& nodes) {
+  CHECK(abortsWith("rule 9:", [](Pair& nodes) {
     const Hold hold = lockFirstSlot(nodes.leader);
     nodes.leader.copies().links.setFull(nodes.link.handle(), true);
     nodes.leader.copies().links.noteSent(nodes.link.handle(), 0, 1);
@@ -114,14 +114,14 @@ TEST("a frame for a full link aborts") {
 }
 
 TEST("a slot's state neither changes nor admits a peer's write without its segment's lock") {
-  CHECK(abortsWith("rule 25:", [](Pair& nodes) { changeFlags(nodes.leader.worker().view(), 0, 0, SlotFlag::SEALED); }));
+  CHECK(abortsWith("rule 8:", [](Pair& nodes) { changeFlags(nodes.leader.worker().view(), 0, 0, SlotFlag::SEALED); }));
   CHECK(abortsWith("rule 4:", [](Pair& nodes) { nodes.replica.copies().handOver.hasSay(0, {1, 1}); }));
 }
 
 TEST("only the leader seals a slot, and only a sealed slot is given or settled") {
-  CHECK(abortsWith("rule 29: only the leader", [](Pair& nodes) { addFlags(nodes.replica, SlotFlag::SEALED); }));
-  CHECK(abortsWith("rule 29: only a sealed", [](Pair& nodes) { addFlags(nodes.leader, SlotFlag::GIVEN); }));
-  CHECK(abortsWith("rule 30:", [](Pair& nodes) { addFlags(nodes.leader, SlotFlag::SETTLED); }));
+  CHECK(abortsWith("rule 33: only the leader", [](Pair& nodes) { addFlags(nodes.replica, SlotFlag::SEALED); }));
+  CHECK(abortsWith("rule 33: only a sealed", [](Pair& nodes) { addFlags(nodes.leader, SlotFlag::GIVEN); }));
+  CHECK(abortsWith("rule 32:", [](Pair& nodes) { addFlags(nodes.leader, SlotFlag::SETTLED); }));
 }
 
 TEST("a replica becomes the leader only with a new row that names it first") {
@@ -133,7 +133,7 @@ TEST("a replica becomes the leader only with a new row that names it first") {
       setMoment(view, 0, {SlotState::PRIMARY, 0, 1, 2, 1});
     };
   };
-  CHECK(abortsWith("rule 25: role and epoch", promote(false)));
+  CHECK(abortsWith("rule 8: role and epoch", promote(false)));
   CHECK(abortsWith("rule 34:", promote(true)));
 }
 

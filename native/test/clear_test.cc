@@ -1,5 +1,5 @@
 // Clears: their marks, their rounds through all nodes, and nodes that were away (docs/internals/replication.md, rules
-// 44 to 46).
+// 15 and 16).
 #include <map>
 
 #include "../commands/redis/databases.h"

@@ -1,5 +1,5 @@
-// Notes of changes for other regions, and the keys that a lagging region hides (docs/internals/replication.md, rules 57
-// to 59).
+// Notes of changes for other regions, and the keys that a lagging region hides (docs/internals/replication.md, rules 41
+// and 42).
 #include <set>
 
 #include "../store/reserved.h"

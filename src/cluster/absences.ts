@@ -1,6 +1,6 @@
 /**
  * The log of absences: when members went away and came back since the cluster was last whole
- * (docs/internals/replication.md, rule 64). It is part of the topology record. A node that missed epochs works out from
+ * (docs/internals/replication.md, rule 19). It is part of the topology record. A node that missed epochs works out from
  * it which nodes may have taken writes meanwhile (worker/past-rows.ts).
  *
  * It describes one list of members and one replication factor. A change of either ends only when every copy is in sync,

@@ -94,7 +94,7 @@ const Factor = z.int().min(1).max(RF_MAX);
 export const EpochRecord = z.object({
   epoch: z.uint32().min(1),
   base: z.array(BaseMember).min(1),
-  /** Members that are missing for now (docs/internals/replication.md, rule 19). Disjoint from `returning`. */
+  /** Members that are missing for now (docs/internals/replication.md, rule 26). Disjoint from `returning`. */
   away: z.array(NodeName).default([]),
   /** Members of `away` that announced it: they stopped in good order, and will return. */
   resting: z.array(NodeName).default([]),

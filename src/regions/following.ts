@@ -1,6 +1,6 @@
 /**
  * Follows one region: replays its log here, and clears the shared prefixes after a gap (docs/internals/replication.md,
- * rule 61).
+ * rule 44).
  *
  *   log ─▶ replay ─▶ wait for the link's delay ─▶ replay again ─▶ cursor ─▶ the origin trims its log
  *

@@ -1,5 +1,5 @@
 /**
- * Invalidations between regions (docs/operating/regions.md; docs/internals/replication.md, rules 57 to 62). Everything
+ * Invalidations between regions (docs/operating/regions.md; docs/internals/replication.md, rules 41 to 45). Everything
  * here is a client of the two clusters, and takes its timers from the client, so the simulator runs it unchanged.
  *
  *   write ─▶ note ─▶ notes.ts ─▶ log-writer.ts ─▶ the log ═══▶ following.ts ─▶ replay.ts ─▶ delete

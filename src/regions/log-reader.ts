@@ -1,5 +1,5 @@
 /**
- * Reads another region's log in order, and knows when that is impossible (docs/internals/replication.md, rule 61).
+ * Reads another region's log in order, and knows when that is impossible (docs/internals/replication.md, rule 44).
  *
  * New batches are published, and so arrive after half a round trip. The head is read four times a second; it shows
  * which batches did not arrive, and how complete the log is. Only reads of a majority can prove a gap.

@@ -1,5 +1,5 @@
 /**
- * Appends to this region's log, and trims it (docs/internals/replication.md, rule 60).
+ * Appends to this region's log, and trims it (docs/internals/replication.md, rule 43).
  *
  *   store batch N if it is absent ─▶ move the head on if it is unchanged ─▶ publish the batch
  *

@@ -1,5 +1,5 @@
 /**
- * Runs another region's invalidations here (docs/internals/replication.md, rule 61). They are local, so nothing is
+ * Runs another region's invalidations here (docs/internals/replication.md, rule 44). They are local, so nothing is
  * passed on. Their order does not matter, and running one twice costs only a load.
  */
 import { ackFlags } from '../client/calls/options.js';

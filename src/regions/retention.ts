@@ -1,6 +1,6 @@
 /**
  * How much of the log is kept: what followers still need, within the log's bound (docs/internals/replication.md, rule
- * 60).
+ * 43).
  */
 import { type Follower, type LogPosition, Progress } from '../cluster/index.js';
 import { progressKey } from './keys.js';

@@ -24,7 +24,7 @@
  * other if necessary.
  *
  * While the replication factor changes, by one, both tables are the same and no leader changes. One of the two factors
- * is even, and its majorities are majorities of the other too. So NEXT marks the copies of the even one (rule 47):
+ * is even, and its majorities are majorities of the other too. So NEXT marks the copies of the even one (rule 35):
  *
  *   2 to 3      A NEXT   B NEXT   C RECEIVER          3 to 2      A NEXT   B NEXT   C
  *   1 to 2      A NEXT   B RECEIVER+NEXT              2 to 1      A NEXT   B NEXT

@@ -1,4 +1,4 @@
-/** Cleared keys stay deleted, whichever nodes were away meanwhile (docs/internals/replication.md, rules 44 to 46). */
+/** Cleared keys stay deleted, whichever nodes were away meanwhile (docs/internals/replication.md, rules 15 and 16). */
 // @module-tag slow
 import { Redis } from 'ioredis';
 import { describe, expect, test, vi } from 'vitest';

@@ -53,6 +53,7 @@ const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
   replacedLeaderVotes: QUORUM_WORLDS['a replica set is split off'],
   hastyStop: FORWARDING_WORLDS['whose nodes stop'],
 };
+const QUORUM_BUGS: ReadonlySet<Mutation> = new Set(['standInsSuffice', 'refusalAlone', 'replacedLeaderVotes']);
 const LATE = { impairment: '200 ms late', isCoordinator: false } as const;
 const DEATH = {
   fault: 'death',
@@ -120,7 +121,7 @@ function worldFor(mutation: Mutation, seed: number): Omit<RunOptions, 'seed'> {
   const [world, description] = [WORLD_OF[mutation], MUTATIONS[mutation]];
   if (mutation === 'clearsUntold' || mutation === 'forgottenClearsIgnored')
     return clearWorldOf(seed, mutation !== 'clearsUntold');
-  if (/^rule 6[789]:/.test(description)) return quorumWorldOf(world ?? {}, seed);
+  if (QUORUM_BUGS.has(mutation)) return quorumWorldOf(world ?? {}, seed);
   if (description.startsWith('forwarding:')) {
     return withForwarding(world ?? FORWARDING_WORLDS['whose connections break'], seed);
   }

@@ -279,7 +279,7 @@ void Pipeline::addSlot(OpenBatch* batch, uint64_t first, uint64_t nowMs) {
   for (uint64_t number = first; errand != errands_.end(); ++errand, number++) {
     if (errand->task.slot != task.slot || errand->task.node != task.node) continue;
     if (errand->state == Errand::State::DONE) continue;
-    assert((task.node != 0 || errand->state != Errand::State::SENT) && "rule 42: a slot has one batch under way");
+    assert((task.node != 0 || errand->state != Errand::State::SENT) && "rule 3: a slot has one batch under way");
     const std::string& commands = errand->task.commands;
     if (number != first && bytes.size() + commands.size() > Window::BYTES_MAX) break;
     if (batch->isDegraded && !mayDegrade(*errand)) break;
@@ -326,7 +326,7 @@ void Pipeline::hear(uint64_t ticket, Status status, std::string_view outcomes, s
 uint64_t Pipeline::hearSlot(uint64_t first, Status* status, std::string_view* outcomes, std::string* spare,
                             uint64_t nowMs) {
   const Errand& head = errandAt(first);
-  assert(underWay_ > 0 && head.state == Errand::State::SENT && "rule 41: a batch ends once");
+  assert(underWay_ > 0 && head.state == Errand::State::SENT && "rule 3: a batch ends once");
   underWay_--;
   uint64_t lastWrite = 0;
   uint64_t next = first;
@@ -359,7 +359,7 @@ uint64_t Pipeline::hearSlot(uint64_t first, Status* status, std::string_view* ou
       end(errand, false, errorOf(errand.task.isWrite ? LOST : Error::NO_LEADER));
     else if (*status != Status::OK) repeat(errand, nowMs);
     const bool mayHaveWritten = *status == Status::IN_DOUBT && errand.task.isWrite;
-    assert((!mayHaveWritten || errand.state == Errand::State::DONE) && "rule 18: a write in doubt is not repeated");
+    assert((!mayHaveWritten || errand.state == Errand::State::DONE) && "rule 3: a write in doubt is not repeated");
     number = errand.nextInBatch;
   }
   if (bytesBefore > 0) window_.noteAnswer(bytesBefore - outcomes->size());

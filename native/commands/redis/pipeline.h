@@ -11,7 +11,7 @@
 //   a task ...                               is ...
 //   was refused, or could not be sent        repeated after 1 to 50 ms, for five seconds
 //   only reads, and was lost under way       repeated likewise
-//   writes, and was lost under way           never repeated (docs/internals/replication.md, rule 18): its error says so
+//   writes, and was lost under way           never repeated (docs/internals/replication.md, rule 3): its error says so
 //   only reads, and its leader has failed    answered from the other copies (degraded_read.h), in its slot's order
 //   needs its leader, which has failed       not sent, and so repeated
 //

@@ -167,7 +167,7 @@ void Transaction::expire(std::string_view name, uint64_t expiresAt) {
   if (key.operation.opcode == Opcode::NOOP) key.operation.opcode = Opcode::TOUCH;
 }
 
-// An absent key gets a tombstone too, which ends its fill lease (docs/internals/replication.md, rule 12).
+// An absent key gets a tombstone too, which ends its fill lease (docs/internals/replication.md, rule 14).
 void Transaction::remove(std::string_view name) {
   Key& key = find(name);
   if (key.misses > 0 && key.cause == Cause::ABSENT) key.cause = worker_.readCounter().findCause(key.operation);

@@ -122,7 +122,7 @@ void Engine::sayFarewell(std::string frame) {
   }
 }
 
-// The outbox has the clear marks that must go ahead (docs/internals/replication.md, rule 45).
+// The outbox has the clear marks that must go ahead (docs/internals/replication.md, rule 16).
 void Engine::sendBatch(int32_t number, std::string_view frame) {
   sendOwed();
   Connection* connection = connections_.find(number);

@@ -2,7 +2,7 @@
 // of its requests have ended. A burst is so slowed down to the replicas' pace, and gets no errors.
 //
 // A pause also holds up the client's reads, which a replica that stands still must not do
-// (docs/internals/replication.md, rule 6). So a pause is short. After one that did not help, the client's further
+// (docs/internals/replication.md, rule 9). So a pause is short. After one that did not help, the client's further
 // requests for replicas are refused, until half have ended after all.
 #pragma once
 

@@ -32,7 +32,7 @@ class Follower {
   // Runs one frame of another node, and writes the answer, if there is one now, at *out.
   // BEHIND: the frame's epoch is not installed here. HOT: runs once for each write; no allocation.
   // OUTDATED: the connection must end, so that the sender sends again what it still has (docs/internals/replication.md,
-  // rule 46).
+  // rule 16).
   Ran run(const Request& request, Operation* operation, Connection& peer, char** out);
   // Writes the acknowledgement that is due, if any: RESPONSE_HEADER_BYTES.
   void acknowledge(char** out);

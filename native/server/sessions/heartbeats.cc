@@ -34,7 +34,7 @@ void Heartbeats::disconnect(int32_t connection) {
 }
 
 // The incarnation changes when the node drops its items, so leaders resync it in full (docs/internals/replication.md,
-// rule 46).
+// rule 16).
 Heartbeat Heartbeats::own() const {
   Heartbeat beat;
   beat.epoch = worker_.copies().slots.installedEpoch();
@@ -72,7 +72,7 @@ void Heartbeats::send(Outbound& link, Heartbeat beat, uint64_t nowNs) {
   if (!link.unansweredSinceNs) link.unansweredSinceNs = nowNs;
   beat.watermarkMs = worker_.copies().peers.watermarkMs(link.last.node);
   beat.hasAllBefore = worker_.copies().peers.hasAllBefore(link.last.node);
-  // After the watermark was read: this sends the clear marks that go first (docs/internals/replication.md, rule 45).
+  // After the watermark was read: this sends the clear marks that go first (docs/internals/replication.md, rule 16).
   const uint32_t id = leader_.beginOwn(link.last.connection, Heartbeat::REQUEST_BYTES, 0);
   if (id == 0) return;
   link.underWay.push_back({id, nowNs});

@@ -3,15 +3,15 @@
 //
 // The heartbeat tells the receiver
 // - that the sender lives;
-// - the watermark: "you have every write that I made before W" (docs/internals/replication.md, rule 38);
-// - whether it has all that the sender wrote in earlier epochs (docs/internals/replication.md, rule 36).
+// - the watermark: "you have every write that I made before W" (docs/internals/replication.md, rule 12);
+// - whether it has all that the sender wrote in earlier epochs (docs/internals/replication.md, rule 12).
 //
 // The answer tells the sender
 // - that the link lives. A connection can be half open for minutes before TCP notices, and quorum writes would wait;
 // - the incarnation of the receiver's arena. A new incarnation needs a full resync (PeerStatus::meet);
 // - whether the receiver waits to be declared in sync;
 // - the withheld slots: the receiver leads them, and would declare the sender in sync if it had no hidden items there
-//   (docs/internals/replication.md, rule 66).
+//   (docs/internals/replication.md, rule 20).
 //
 // Both carry the epoch, and readings of the nodes' clocks (peer_clock.h).
 //

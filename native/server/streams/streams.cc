@@ -155,7 +155,7 @@ bool Streams::hear(Run& run, LinkAnswer& answer) {
   }
   if (answer.status == OK || run.answer.status != OK) return true;
   // The walk goes back. Repeating the refused batch alone would lose items: it may have a floor, which makes the
-  // receiver drop the older items that later batches brought (docs/internals/replication.md, rule 11).
+  // receiver drop the older items that later batches brought (docs/internals/replication.md, rule 14).
   run.answer.status = answer.status;
   run.answer.extras = std::move(answer.extras);
   run.report.next = from;

@@ -8,7 +8,7 @@
 // Two things hold batches back: the queue on the link (stream_window.h), and for moves the pace (stream_pace.h).
 //
 // A step of the walk writes records straight into a frame, and sends that frame at once. So no batch is older than the
-// clear marks that go ahead of it (docs/internals/replication.md, rules 45 and 46). Requests run between the steps.
+// clear marks that go ahead of it (docs/internals/replication.md, rule 16). Requests run between the steps.
 #pragma once
 
 #include <deque>

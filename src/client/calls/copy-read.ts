@@ -1,6 +1,6 @@
 /**
  * A read whose leader cannot answer it. The client asks enough other copies to find every write that a quorum
- * acknowledged, and takes the newest version (docs/internals/replication.md, rule 16). If a copy cannot answer, the
+ * acknowledged, and takes the newest version (docs/internals/replication.md, rule 24). If a copy cannot answer, the
  * next one is asked. Pure: the caller sends the requests, and reports each answer or failure.
  *
  *   next() ──▶ ask ──▶ answered() or failed() ──▶ next() … ──▶ state: done (see `newest`), or short of copies

@@ -15,7 +15,7 @@ import type { Clock, LockEnvironment } from './environment.js';
 /** The share of the time to live after which a lock is renewed. */
 const RENEW_SHARE = 0.25;
 const RETRY_MS = 25;
-/** Shorter than the restart of a node, and than the fastest failover (docs/internals/replication.md, rule 20). */
+/** Shorter than the restart of a node, and than the fastest failover (docs/internals/replication.md, rule 27). */
 const DOUBT_MS = 100;
 
 export interface LeaseParts extends Pick<LockEnvironment, 'clock' | 'leaseClock'> {

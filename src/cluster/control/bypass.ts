@@ -1,5 +1,5 @@
 /**
- * Which demoted members the next epoch bypasses, if nobody is absent (docs/internals/replication.md, rule 71). Pure.
+ * Which demoted members the next epoch bypasses, if nobody is absent (docs/internals/replication.md, rule 30). Pure.
  *
  * A bypass that is no longer wanted lasts until its member has the writes that the stand-ins acknowledged. A member
  * whose link cannot carry them never gets there, and could not be drained. So its stand-ins are filled, and replace it.

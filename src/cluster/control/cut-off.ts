@@ -1,6 +1,6 @@
 /**
  * Makes a node step aside if it reaches the registry but is cut off from most other members, in either direction
- * (docs/internals/replication.md, rule 51). Its lease would otherwise keep it the leader of slots that it cannot serve.
+ * (docs/internals/replication.md, rule 29). Its lease would otherwise keep it the leader of slots that it cannot serve.
  *
  *   most links broken for some seconds ─▶ takes no writes, ends its lease ─▶ away ─▶ asks for a lease again
  *

@@ -1,5 +1,5 @@
 /**
- * When the replication factor changes (docs/internals/replication.md, rules 47 to 49). Pure.
+ * When the replication factor changes (docs/internals/replication.md, rule 35). Pure.
  *
  * An operator's wish is in the record `rebalance`. The cluster gets there one copy at a time, and each step is a
  * planned change (planned.ts) in which no leader changes:

@@ -1,6 +1,6 @@
 /**
  * Records in this node's member record the epochs in which it took writes without a quorum of copies
- * (docs/internals/replication.md, rule 64). The record outlives the node's arena, so the others learn that they missed
+ * (docs/internals/replication.md, rule 19). The record outlives the node's arena, so the others learn that they missed
  * writes even if these are lost. The writes do not wait for it.
  */
 import { MemberRecord, memberKey } from '../records.js';

@@ -507,7 +507,7 @@ export class ControlPlane {
   #publish(decided: EpochRecord): void {
     const { revision, value: before } = this.records.topology;
     const epoch = { ...decided, epoch: Math.max(decided.epoch, this.#newestEpochSeen() + 1) };
-    assert(epoch.epoch > before.current.epoch, 'rule 22: no epoch number is published twice');
+    assert(epoch.epoch > before.current.epoch, 'rule 6: no epoch number is published twice');
     this.env.log('publish', { ...summaryOf(epoch), before: before.current.epoch });
     const absences = absencesAfter(before, epoch, isWhole(before.current, this.#leases.alive));
     const value = { ...topologyAfter(before, epoch, this.#rf, this.#draft), ...(absences && { absences }) };

@@ -15,7 +15,7 @@
  * that come together make one change and not several. A node joins only if the coordinator can reach it: otherwise the
  * change would never end, and clients would ask the node in vain. It also needs room in the cluster (capacity.ts).
  *
- * A change is suspended while a member of the new list is absent, because new rows have no stand-ins (rule 28). Nodes
+ * A change is suspended while a member of the new list is absent, because new rows have no stand-ins (rule 32). Nodes
  * and clients see it as cancelled, so slots go back to their old rows. Receivers keep what they have.
  *
  * Dead members hold nothing up. A member that is `gone` in the epoch takes no part, so a change begins, goes on and
@@ -94,7 +94,7 @@ function advanced(known: Candidates, { missing, absent, isSteady }: Situation): 
   // Members that were away or returning in the current epoch have had no part in the change yet.
   const wereAllPart = current.away.length + current.returning.length === 0;
   if (nextRf !== undefined) {
-    // Nodes take a copy that leaves at the end of a change for a planned one (rule 36), so nothing else may change.
+    // Nodes take a copy that leaves at the end of a change for a planned one (rule 12), so nothing else may change.
     if (!isStepWanted(known)) return isSteady ? none : stays;
     return isSettled && wereAllPart && isDone(known) ? { ...none, rf: nextRf } : stays;
   }

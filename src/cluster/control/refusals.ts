@@ -1,6 +1,6 @@
 /**
  * Ends the lease of a killed node early, so that failover does not wait for its TTL (docs/internals/replication.md,
- * rule 20).
+ * rule 27).
  *
  *   link lost ─▶ port refuses ─▶ named in `suspects` ─▶ no rebuttal ─▶ port still refuses ─▶ lease ended
  *

@@ -1,5 +1,5 @@
 /**
- * When a node that stops as planned may end (docs/internals/replication.md, rule 15). The new leaders of its slots
+ * When a node that stops as planned may end (docs/internals/replication.md, rule 18). The new leaders of its slots
  * fetch from it what they lack. If it ends before a slow one has done so, `one` writes can be lost. So it waits for
  * their reports instead of a fixed time.
  */

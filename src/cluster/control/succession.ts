@@ -1,5 +1,5 @@
 /**
- * How new nodes take over a cluster in which no member lives (docs/internals/replication.md, rule 52). Only members
+ * How new nodes take over a cluster in which no member lives (docs/internals/replication.md, rule 28). Only members
  * coordinate, so nobody would admit them. That happens when all nodes return under new names, or the first node fails
  * at its start.
  *

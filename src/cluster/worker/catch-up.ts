@@ -14,7 +14,7 @@
  * epoch says that the missing member is not expected back soon. Each peer has a stream of its own. Items that a peer
  * lacks for other reasons go before those that it gets by a change of members, and only the latter have a pace
  * (pace.ts). A receiver that may run short of memory gets the items in use first, and then all items, those in use
- * again (docs/internals/replication.md, rule 26).
+ * again (docs/internals/replication.md, rule 31).
  */
 
 import assert from 'node:assert';
@@ -228,7 +228,7 @@ export class CatchUp {
 
   #declare({ epoch }: Layout, number: number, slots: SlotBits): void {
     if (this.peers.linkTo(number) === undefined || isNoSlot(slots)) return;
-    // A copy in sync would serve hidden items, or take over without the doubt (docs/internals/replication.md, rule 66).
+    // A copy in sync would serve hidden items, or take over without the doubt (docs/internals/replication.md, rule 20).
     const declared = withoutBits(this.env.native.declareSynced(number, slots), SlotSets.read(this.env.native).awaiting);
     if (!isNoSlot(declared)) this.peers.ask(number, epochFrame('SYNCED', epoch, declared));
   }
@@ -247,7 +247,7 @@ export class CatchUp {
     if (hasRoom === undefined) return;
     const isHotOnly = !hasRoom;
     const slots = isHotOnly ? hot : this.#firstLegOf(survey, number, isMove ? due : repairs);
-    assert(isNoSlot(bothBits(slots, this.parts.merges.unmerged(survey, number))), 'rule 37: a merge precedes catch-up');
+    assert(isNoSlot(bothBits(slots, this.parts.merges.unmerged(survey, number))), 'rule 22: a merge precedes catch-up');
     const portions = isHotOnly ? [{ slots, sinceMs: 0 }] : this.#portions(number, slots, bits);
     const isUrgent = survey.layout.view.rf > 3 && !isNoSlot(bothBits(slots, survey.sets.ledWith(SlotFlag.MERGING)));
     this.#send({ number, layout: survey.layout, slots, portions, isMove, isHotOnly, isUrgent }, census);
@@ -302,7 +302,7 @@ export class CatchUp {
     let unknown = bothBits(slots, whole);
     portions.push({ slots: withoutBits(slots, whole), sinceMs });
     for (const holding of this.parts.holdings.of(number)) {
-      // Only the floor of a whole slot tells the peer of a write that this node has forgotten (rule 8).
+      // Only the floor of a whole slot tells the peer of a write that this node has forgotten (rule 9).
       const held = withoutBits(bothBits(unknown, holding.slots), this.env.native.forgottenSince(holding.sinceMs));
       unknown = withoutBits(unknown, held);
       portions.push({ slots: held, sinceMs: holding.sinceMs });
@@ -313,7 +313,7 @@ export class CatchUp {
 
   #send(planned: Omit<Leg, 'stream'>, begun: Census | undefined): void {
     const { number, layout, slots, portions, isMove, isHotOnly, isUrgent } = planned;
-    assert(!this.#legs.has(number), 'rule 8: a replica is sent one leg at a time');
+    assert(!this.#legs.has(number), 'rule 9: a replica is sent one leg at a time');
     if (!isHotOnly) this.env.native.beginCatchUp(number, slots);
     const link = this.peers.linkTo(number) as PeerLink;
     const census = isMove && !isHotOnly ? (begun ?? new Census(this.env, link, layout.epoch)) : undefined;
@@ -336,7 +336,7 @@ export class CatchUp {
     stream.pump();
   }
 
-  /** Sends a leg again if the receiver lacks items for which it has room (docs/internals/replication.md, rule 40). */
+  /** Sends a leg again if the receiver lacks items for which it has room (docs/internals/replication.md, rule 31). */
   #onCensus(leg: Leg, shortfall: Shortfall | undefined): void {
     const { number, slots, stream } = leg;
     if (this.#legs.get(number) !== leg) return;

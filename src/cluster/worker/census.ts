@@ -1,6 +1,6 @@
 /**
  * Checks that a receiver holds the records that a leg of a move has sent, before the slots are declared in sync and
- * handed over (docs/internals/replication.md, rule 40). An acknowledged batch only shows that the records arrived.
+ * handed over (docs/internals/replication.md, rule 31). An acknowledged batch only shows that the records arrived.
  *
  * The receiver counts the entries of its index for the slots. A write replaces or adds an entry, and a delete leaves a
  * tombstone, so the count falls below the number sent only by expiry, a clear or a loss. The sender therefore reads the

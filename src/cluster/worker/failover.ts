@@ -1,6 +1,6 @@
 /**
  * The failover decision: from a slot's past replica sets and the copies that its new leader has merged, whether the
- * leader serves, asks further nodes, waits, or serves in doubt (docs/internals/replication.md, rule 15). Pure.
+ * leader serves, asks further nodes, waits, or serves in doubt (docs/internals/replication.md, rule 18). Pure.
  *
  * The intuition. A copy says in which epoch it was last complete, and since when it has kept all that it was sent. The
  * best copy accounts for everything before its epoch. Each later epoch is put to two tests:

@@ -67,7 +67,7 @@ export class Fetches {
     const fetch: Fetch = { ...request, slots, number, sequence: this.sequence++ };
     this.#underWay.add(fetch);
     this.peers.ask(number, pullFrame(fetch), (given) => {
-      assert(this.#underWay.delete(fetch), "rule 15: a node's answer counts once");
+      assert(this.#underWay.delete(fetch), "rule 18: a node's answer counts once");
       const answer = readPullAnswer(given, slots);
       if (answer === undefined) return this.#pause(fetch);
       this.#pauses.delete(number);

@@ -1,6 +1,6 @@
 /**
  * While the list of members changes: hands slots over to their next leaders, and settles slots that keep their leader
- * but change other copies (docs/internals/replication.md, rules 28 to 34).
+ * but change other copies (docs/internals/replication.md, rules 32 to 34).
  *
  * A slot is handed over when every copy is in sync, by the old list and by the new one. The new leader then lacks
  * nothing, and neither do the members that leave, in case the change is cancelled. Slots go in batches, one batch at a
@@ -12,7 +12,7 @@
  *                                                             └▶ unseal the slots that it refused
  *
  * A leader that is demoted for a slow link *sheds* its slots instead: all in one batch, and sealed until the link has
- * drained (rule 70).
+ * drained (rule 30).
  *
  * Slots that were given are offered again until the receiver answers, or a later epoch says who leads them. The slots'
  * flags hold all of this state, so another steward can go on from there.
@@ -136,7 +136,7 @@ export class HandOvers {
   }
 
   #open(layout: Layout, goal: number, sealed: SlotBits, isOfferedAgain: boolean): Batch {
-    assert(!this.#batches.has(goal), 'rule 31: a node gets one batch of slots at a time');
+    assert(!this.#batches.has(goal), 'rule 33: a node gets one batch of slots at a time');
     const [sealedAtMs, given] = [this.env.monoMs(), noSlots(this.env.arena.slots)];
     const batch = {
       goal,
@@ -208,7 +208,7 @@ export class HandOvers {
       this.#drop(batch);
       return;
     }
-    assert(!batch.isOfferedAgain || isNoSlot(refused), 'rule 32: only a first offer is taken back');
+    assert(!batch.isOfferedAgain || isNoSlot(refused), 'rule 34: only a first offer is taken back');
     if (this.env.arena.epoch() === epoch && !isNoSlot(refused)) native.unseal(refused, true);
     this.#handed += countSlots(taken);
     if (!isNoSlot(taken)) batch.hasSucceeded = true;

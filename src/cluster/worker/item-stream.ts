@@ -6,7 +6,7 @@
  * Items are applied by version, so sending one twice does no harm.
  *
  * Every run begins with a probe. So a stream ends only after the receiver has answered a frame, even if there is no
- * item to send. The receiver then has this node's clear marks (docs/internals/replication.md, rule 45).
+ * item to send. The receiver then has this node's clear marks (docs/internals/replication.md, rule 16).
  */
 import { Status } from '../../protocol/index.js';
 import type { Portion, WalkPosition } from '../../store/index.js';

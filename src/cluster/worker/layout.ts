@@ -88,7 +88,7 @@ export class Layout {
   /**
    * While the list of members changes: numbers of the present nodes in the slot's new row. While the replication factor
    * changes there are none to ask, because every quorum is one of the old row too (docs/internals/replication.md, rule
-   * 47).
+   * 35).
    */
   comingRow(slot: number): number[] {
     if (this.view.nextRf !== undefined) return [];

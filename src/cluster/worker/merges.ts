@@ -1,5 +1,5 @@
 /**
- * Fetches the writes that only a returning member has, before it is caught up (docs/internals/replication.md, rule 37).
+ * Fetches the writes that only a returning member has, before it is caught up (docs/internals/replication.md, rule 22).
  *
  * The member may have led a slot, and have acknowledged `one` writes that no other node got. There can be many if it
  * went on serving during a partition (`--on-partition serve`). Newer writes win every conflict with them, and the rest

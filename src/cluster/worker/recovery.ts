@@ -1,6 +1,6 @@
 /**
  * Leads slots in doubt (POSSIBLE_LOSS): asks the members that may have more, keeps stale items from clients, and ends
- * the doubt (docs/internals/replication.md, rules 66 and 67). It acts on the verdicts of failover.ts:
+ * the doubt (docs/internals/replication.md, rules 20 and 21). It acts on the verdicts of failover.ts:
  *
  *   a gap ─▶ older items are hidden ─▶ a witness responds ─────────────────────────────────▶ they are shown
  *                                   └▶ none is left ─▶ dropped ─▶ complete copies send again ─▶ replicas drop theirs
@@ -167,7 +167,7 @@ export class Recovery {
     const own = readCopies({ epoch: layout.epoch, slots: blind }, coverage);
     let refused = noSlots(layout.slots);
     for (const [epoch, slots] of inquiries.bitsBy(inquiries.among(blind), ({ awaitedBefore }) => awaitedBefore ?? [])) {
-      // This node has forgotten which keys it wrote meanwhile, so its floor refuses older items (rule 11).
+      // This node has forgotten which keys it wrote meanwhile, so its floor refuses older items (rule 14).
       const isRefusing = (slot: number): boolean => (own.get(slot)?.floorEpoch ?? 0) >= epoch;
       refused = eitherBits(refused, filterSlots(slots, isRefusing));
     }

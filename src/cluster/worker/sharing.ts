@@ -28,7 +28,7 @@ export class SharedPrefixes {
 
   /**
    * With one copy, a node that has lost its memory leads its slots again without a failover. So nothing else reports
-   * that its notes are gone (docs/internals/replication.md, rule 59).
+   * that its notes are gone (docs/internals/replication.md, rule 42).
    */
   started({ rf }: TopologyView): void {
     if (rf !== 1 || this.counter === 0) return;

@@ -318,7 +318,7 @@ function standingOf(
   const received = layout.view.isCancelled === true ? layout.slotsOf(self, RowRole.RECEIVER) : noSlots(layout.slots);
   const takenOver = sets.inState(SlotState.TAKING_OVER);
   // Hidden items may wait long for a member that is away. Returning members are restored meanwhile, so that they can
-  // stand in (docs/internals/replication.md, rule 66).
+  // stand in (docs/internals/replication.md, rule 20).
   const isAnyAway = layout.view.members.some(({ state }) => state === 'away');
   const lacking = isAnyAway
     ? withoutBits(sets.lacking, heartbeats.withheldIn(layout.epoch))

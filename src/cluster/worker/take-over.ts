@@ -1,6 +1,6 @@
 /**
  * Failover, or take-over: how a node begins to lead a slot whose leader is gone (docs/internals/replication.md, rule
- * 15). failover.ts decides; this file gives it the time, and carries its decisions out.
+ * 18). failover.ts decides; this file gives it the time, and carries its decisions out.
  *
  * Nodes respond only when they have adopted the new leader's epoch, and so take nothing from the former leader any
  * more. Each sends its items, and then says what its copy covers (pulls.ts). Versions decide which item is newer.
@@ -107,7 +107,7 @@ export class TakeOvers {
     }
     const inSync = withoutBits(bothBits(slots, answer.slotsInSync), handed);
     if (isNoSlot(inSync)) return;
-    // Clients may still wait there for acknowledgements (rule 35). This node can say that it has those writes only
+    // Clients may still wait there for acknowledgements (rule 25). This node can say that it has those writes only
     // before it serves the slot: a later write of its own may already be based on an older value.
     this.peers.ask(number, epochFrame('INHERITED', epoch, inSync));
     const heldSinceMs = Math.min(sinceMs, answer.heldUntilMs);
@@ -194,7 +194,7 @@ export class TakeOvers {
     recovery.hideStale(served);
     recovery.awaitCopies(served);
     this.env.native.finishTakeOver(epoch, slots, flags | (isMerging ? SlotFlag.MERGING : 0));
-    // Before any replica is declared in sync, so that the note is lost only with a new report (rule 59).
+    // Before any replica is declared in sync, so that the note is lost only with a new report (rule 42).
     if (flags !== 0) this.env.native.noteLoss(firstSlotOf(slots));
     for (const inquiry of served) inquiry.waiting = undefined;
     if (flags === 0) inquiries.end(served);

@@ -93,7 +93,7 @@ export class TopologyNews {
   #forgetWanted(): void {
     this.#epochWanted = this.#epochKnown;
     const sets = SlotSets.read(this.env.native);
-    // A slot that was also given away waits for the next epoch (docs/internals/replication.md, rule 32).
+    // A slot that was also given away waits for the next epoch (docs/internals/replication.md, rule 34).
     const mayServe = withoutBits(sets.flagged(SlotFlag.DEPOSED), sets.flagged(SlotFlag.GIVEN));
     this.env.native.clearFlags(mayServe, SlotFlag.DEPOSED);
   }

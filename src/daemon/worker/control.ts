@@ -190,7 +190,7 @@ export class Control {
       return last(Status.REFUSED, id, reason);
     }
     const isMember = this.#topology.members.some((member) => member.number === number && member.name === name);
-    // A drained node serves its last clients after it has left the list (docs/internals/replication.md, rule 43).
+    // A drained node serves its last clients after it has left the list (docs/internals/replication.md, rule 37).
     if ((!isMember && guest.role === Role.PEER) || number === self.number) {
       return last(Status.REFUSED, id, `node ${name} (number ${number}) is not in this node's list of members`);
     }

@@ -1,7 +1,7 @@
 /**
  * An acknowledged write must be on as many copies as its level promises. During a change of members these are copies of
- * the old row, or of the new row once the slot was handed over or settled (docs/internals/replication.md, rules 28 and
- * 30). The check reads the nodes' memories at the moment of the acknowledgement.
+ * the old row, or of the new row once the slot was handed over or settled (docs/internals/replication.md, rule 32). The
+ * check reads the nodes' memories at the moment of the acknowledgement.
  */
 
 import { ROW_MAX, RowMark } from '../../../src/ring/index.js';
@@ -33,7 +33,7 @@ export function checkCopies(world: World, write: Acknowledged): Complaint[] {
   const needed = write.level === 'all' ? Math.min(rf, nextRf ?? rf) : layout.quorum;
   const holders = new Set(world.nodes.filter((node) => node.isUp && holds(node.walk, write)).map(numberOf));
   const count = (row: readonly number[]): number => row.filter((number) => holders.has(number)).length;
-  // While the factor changes, released clients know only the old row (rule 47).
+  // While the factor changes, released clients know only the old row (rule 35).
   const coming = nextRf === undefined ? nextRow(world, write.slot) : [];
   const most = Math.max(count(layout.votersIn(write.slot)), count(coming));
   if (most >= needed) return [];

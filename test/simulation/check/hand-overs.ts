@@ -1,5 +1,5 @@
 /**
- * Without faults a change ends only when every slot is with its next leader (docs/internals/replication.md, rule 30).
+ * Without faults a change ends only when every slot is with its next leader (docs/internals/replication.md, rule 32).
  * A take-over would mend an early end, so callers notice it only if a node dies at that very moment.
  */
 import type { Layout } from '../../../src/cluster/worker/layout.js';

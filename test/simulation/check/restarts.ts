@@ -1,5 +1,5 @@
 /**
- * The promises of a cluster whose nodes stop and start in any order (docs/internals/replication.md, rules 63 to 66).
+ * The promises of a cluster whose nodes stop and start in any order (docs/internals/replication.md, rules 18 to 20).
  * Every key begins as OLD, and is changed or deleted once at most.
  *
  * - **Nothing stale.** After an acknowledged write no read returns OLD. There is no excuse.

@@ -93,7 +93,7 @@ export function plotOf(seed: number, wishes: Wishes = {}): Plot {
     onPartition: random.chance(0.2) ? 'fence' : 'serve',
     ttlMs: TTL_MS,
     ticksAsInDaemons: true,
-    // As in a daemon, stand-ins keep their items until a failover has asked for them (rule 27).
+    // As in a daemon, stand-ins keep their items until a failover has asked for them (rule 17).
     ...(fault !== 'none' && { dropDelayMs: failoverMsOf(TTL_MS, true) }),
     graceMs: fault === 'death' ? 2_000 : 30_000,
     ...(random.chance(0.15) && WORLDS['whose memories are full'].world),

@@ -25,7 +25,7 @@ const struck = SECOND_FAULTS.flatMap((fault) =>
   ),
 );
 
-/** The stand-in has evicted writes that the lagging copy lacks when their leader is lost (rule 71). */
+/** The stand-in has evicted writes that the lagging copy lacks when their leader is lost (rule 20). */
 const outrun = (['kill', 'death'] as const).map(
   (fault): Named => [
     `a full stand-in has outrun the slow copy, ${fault}`,

@@ -84,7 +84,7 @@ export class Damage {
     if (this.world.view.members.some((member) => member.number === number)) this.#destroy(number, true);
   }
 
-  /** Before the rejoin window is over, Henge gives up a living member only if that loses nothing (rule 20). */
+  /** Before the rejoin window is over, Henge gives up a living member only if that loses nothing (rule 28). */
   noteGivenUp(number: number): void {
     const { nodes, schedule } = this.world;
     const isDead = nodes.some(({ member, hasLeft }) => hasLeft && member.number === number);

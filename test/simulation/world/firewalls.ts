@@ -1,7 +1,7 @@
 /**
  * One-way partitions that last: a firewall drops the connections to one node, or those that it opens. That may
  * include its way to the registry. It must be away within `failoverMs`, and no other member may become away
- * (docs/internals/replication.md, rule 51).
+ * (docs/internals/replication.md, rule 29).
  */
 import { failoverMsOf } from '../../../src/protocol/index.js';
 import type { FaultPlan } from './parts.js';

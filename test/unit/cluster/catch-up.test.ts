@@ -1,4 +1,4 @@
-/** Which walks a leader makes for a receiver (docs/internals/replication.md, rule 26). */
+/** Which walks a leader makes for a receiver (docs/internals/replication.md, rule 31). */
 import { afterEach, expect, it } from 'vitest';
 import { Feature } from '../../../src/protocol/index.js';
 import { Copies } from '../../support/copies.js';

@@ -1,5 +1,5 @@
 /**
- * Which copies acknowledge writes while the replication factor changes (docs/internals/replication.md, rules 47 to 49).
+ * Which copies acknowledge writes while the replication factor changes (docs/internals/replication.md, rule 35).
  */
 import { describe, expect, it } from 'vitest';
 import { hasSlot, SlotSets } from '../../../src/cluster/index.js';

@@ -90,7 +90,7 @@ describe('a take-over', () => {
       });
     });
     copies.kill(1);
-    expect(() => copies.change({ 1: 'away' })).toThrow("rule 15: a node's answer counts once");
+    expect(() => copies.change({ 1: 'away' })).toThrow("rule 18: a node's answer counts once");
   });
 
   it('waits for a member that stalls within its lease, and reports no loss', () => {

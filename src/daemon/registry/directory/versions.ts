@@ -1,6 +1,6 @@
 /**
  * Records in a folder as numbered files, changed by compare-and-set: link(2) refuses a name that exists, and rename(2)
- * does not (docs/internals/replication.md, rule 23).
+ * does not (docs/internals/replication.md, rule 6).
  *
  *   DIR/topology/1.json  2.json  3.json      each version of a record is a file of its own; the highest number counts
  *   DIR/members/a/1.json ...
