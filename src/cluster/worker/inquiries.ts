@@ -17,12 +17,13 @@ import type { PullAnswer } from './peer-frames.js';
 import { addSlot, eitherBits, filterSlots, hasSlot, isNoSlot, noSlots, slotsOf } from './slot-bits.js';
 import type { Survey } from './survey.js';
 
-/** What a failover carries from one epoch into the next. */
-export interface Origin {
+/** A failover that is under way. Its times are by the clock of take-over.ts. */
+export interface Waiting {
   /** The last epoch of the former leader, if this process saw it. The log of absences lacks its receivers. */
   readonly former: Layout | undefined;
-  /** When the failover began, by the clock of take-over.ts. */
   readonly beganMs: number;
+  /** When its part in this epoch began. */
+  readonly askedMs: number;
 }
 
 export interface Inquiry {
@@ -35,8 +36,8 @@ export interface Inquiry {
   /** This node has all writes of the former leader from before this moment; 0: that is not known. */
   readonly sinceMs: number;
   copies: ReadonlyMap<number, Copy>;
-  /** Until the slots are served: the beginning of the failover, and of its part in this epoch. */
-  waiting: { readonly beganMs: number; readonly askedMs: number } | undefined;
+  /** Undefined: the slots are served. */
+  waiting: Waiting | undefined;
   /** Calls have waited for writes of earlier epochs. */
   awaitedBefore?: number;
   /** A loss was logged. */
@@ -85,13 +86,18 @@ export class Inquiries {
     return this.all.filter((inquiry) => hasSlot(slots, slotOf(inquiry)));
   }
 
+  /** Ends the inquiries of all other slots. */
+  keep(slots: SlotBits): void {
+    this.all = this.among(slots);
+  }
+
   end(inquiries: readonly Inquiry[]): void {
     const ended = new Set(inquiries);
     this.all = this.all.filter((inquiry) => !ended.has(inquiry));
   }
 
   /** Begins anew with these slots, knowing only this node's copy. Without `failover` they are served already. */
-  begin({ layout, sets }: Survey, slots: SlotBits, failover?: Origin & { readonly askedMs: number }): void {
+  begin({ layout, sets }: Survey, slots: SlotBits, failover?: Waiting): void {
     if (isNoSlot(slots)) return;
     this.adopt(layout);
     this.end(this.among(slots));

@@ -80,28 +80,35 @@ export class Recovery {
       // A stand-in counts as asked, unless the verdict awaits it.
       const isAsked = (number: number): boolean => inquiry.copies.has(number) || !layout.baseRow(slot).includes(number);
       if (layout.votersIn(slot).filter(isAsked).length < layout.quorum) return false;
-      const { isFinal, awaitedBefore, isQuorumAwaited } = this.#inquiries.verdictOf(inquiry);
-      const isUnderWay = this.#awaitedBy(layout, inquiry).some((number) => layout.isPresent(number));
-      if (hasSlot(sets.hidden, slot)) return !isUnderWay && !isFinal;
+      const { awaitedBefore, isQuorumAwaited } = this.#inquiries.verdictOf(inquiry);
+      const isUnderWay = this.#awaitedBy(inquiry).some((number) => layout.isPresent(number));
+      if (hasSlot(sets.hidden, slot)) return !isUnderWay && !this.#isFinal(inquiry);
       return isUnderWay ? !isQuorumAwaited : awaitedBefore !== 0 || !hasSlot(sets.awaiting, slot);
     };
     return withoutBits(doubtful, this.#inquiries.bitsOf(this.#inquiries.among(doubtful).filter(mayGoOn)));
   }
 
+  /** Applies the verdicts of a failover, before its slots are served. An earlier doubt's drop does not go on in them. */
+  prepare(served: readonly Inquiry[]): void {
+    if (this.#drop !== undefined) this.#drop.slots = withoutBits(this.#drop.slots, this.#inquiries.bitsOf(served));
+    this.#hideStale(served);
+    this.#awaitCopies(served);
+  }
+
   /** Makes calls wait that need what absent members may have, and lets the others go on. */
-  awaitCopies(some: readonly Inquiry[]): void {
+  #awaitCopies(some: readonly Inquiry[]): void {
     const awaitedBefore = (inquiry: Inquiry): number => this.#inquiries.verdictOf(inquiry).awaitedBefore;
     for (const [epoch, slots] of this.#inquiries.bitsBy(some, awaitedBefore)) this.env.native.awaitCopies(slots, epoch);
     for (const inquiry of some) if (awaitedBefore(inquiry) > 0) inquiry.awaitedBefore = awaitedBefore(inquiry);
   }
 
   /** Hides the items that may be stale, and shows the others. */
-  hideStale(some: readonly Inquiry[]): void {
+  #hideStale(some: readonly Inquiry[]): void {
     const { native } = this.env;
     const inquiries = this.#inquiries;
     const staleBefore = (inquiry: Inquiry): number => {
       const verdict = inquiries.verdictOf(inquiry);
-      const isDropped = verdict.isFinal && inquiry.source === undefined && verdict.staleBefore <= inquiry.droppedBefore;
+      const isDropped = this.#isFinal(inquiry) && verdict.staleBefore <= inquiry.droppedBefore;
       return isDropped ? 0 : verdict.staleBefore;
     };
     const shown = some.filter((inquiry) => staleBefore(inquiry) === 0);
@@ -120,20 +127,20 @@ export class Recovery {
     const { layout, sets } = survey;
     const inquiries = this.#inquiries;
     const doubtful = sets.ledWith(SlotFlag.POSSIBLE_LOSS);
-    inquiries.all = inquiries.among(eitherBits(doubtful, sets.inState(SlotState.TAKING_OVER)));
+    inquiries.keep(eitherBits(doubtful, sets.inState(SlotState.TAKING_OVER)));
     inquiries.adopt(layout);
-    const unknown = withoutBits(doubtful, inquiries.bitsOf(inquiries.all));
-    inquiries.begin(survey, unknown);
-    if (this.#drop !== undefined) this.#drop.slots = withoutBits(bothBits(this.#drop.slots, doubtful), unknown);
+    inquiries.begin(survey, withoutBits(doubtful, inquiries.bitsOf(inquiries.all)));
+    for (const inquiry of inquiries.all)
+      if (!layout.view.members.some(({ number }) => number === inquiry.source)) inquiry.source = undefined;
     // A drop could overlook items that are arriving.
     const { arriving } = this.parts.fetches;
     this.#settled = isNoSlot(bothBits(arriving, doubtful)) ? survey : undefined;
     // Whatever is shown now has not been sent to any replica.
     this.parts.holdings.doubt(sets.awaiting, 0);
     this.#reportLosses(survey, doubtful);
-    this.awaitCopies(inquiries.among(sets.awaiting));
+    this.#awaitCopies(inquiries.among(sets.awaiting));
     const hidden = inquiries.among(withoutBits(withoutBits(sets.hidden, arriving), this.dropping));
-    this.hideStale(hidden);
+    this.#hideStale(hidden);
     if (this.#drop === undefined) this.#beginDrop(hidden);
 
     const asking = inquiries.among(withoutBits(doubtful, this.dropping));
@@ -145,8 +152,12 @@ export class Recovery {
     this.env.log('all-asked', { slots: countSlots(settled) });
   }
 
-  #awaitedBy({ view }: Layout, inquiry: Inquiry): readonly number[] {
-    if (!view.members.some(({ number }) => number === inquiry.source)) inquiry.source = undefined;
+  /** Whether no response can change what is hidden any more. */
+  #isFinal(inquiry: Inquiry): boolean {
+    return this.#inquiries.verdictOf(inquiry).isFinal && inquiry.source === undefined;
+  }
+
+  #awaitedBy(inquiry: Inquiry): readonly number[] {
     const { awaited } = this.#inquiries.verdictOf(inquiry);
     return inquiry.source === undefined ? awaited : [...awaited, inquiry.source];
   }
@@ -154,7 +165,7 @@ export class Recovery {
   /** The nodes that have yet to send their items. */
   #unmerged(layout: Layout, inquiry: Inquiry): readonly number[] {
     const holders = layout.baseRow(slotOf(inquiry)).filter((number) => !inquiry.copies.has(number));
-    return [...new Set([...holders, ...this.#awaitedBy(layout, inquiry)])];
+    return [...new Set([...holders, ...this.#awaitedBy(inquiry)])];
   }
 
   /** Logs the slots that lack writes which no member can bring back. */
@@ -172,7 +183,7 @@ export class Recovery {
       refused = eitherBits(refused, filterSlots(slots, isRefusing));
     }
     const isLost = (inquiry: Inquiry): boolean =>
-      inquiries.verdictOf(inquiry).lacksWrites && this.#awaitedBy(layout, inquiry).length === 0;
+      inquiries.verdictOf(inquiry).lacksWrites && this.#awaitedBy(inquiry).length === 0;
     const losing = new Set([...inquiries.among(refused), ...inquiries.among(doubtful).filter(isLost)]);
     const unreported = [...losing].filter(({ isReported }) => !isReported);
     for (const inquiry of unreported) inquiry.isReported = true;
@@ -182,8 +193,8 @@ export class Recovery {
 
   #beginDrop(hidden: readonly Inquiry[]): void {
     const dropped = hidden.filter((inquiry) => {
-      const { isFinal, staleBefore } = this.#inquiries.verdictOf(inquiry);
-      return isFinal && inquiry.source === undefined && staleBefore > inquiry.droppedBefore;
+      const { staleBefore } = this.#inquiries.verdictOf(inquiry);
+      return this.#isFinal(inquiry) && staleBefore > inquiry.droppedBefore;
     });
     if (dropped.length === 0) return;
     for (const inquiry of dropped) {

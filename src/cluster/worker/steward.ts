@@ -121,7 +121,7 @@ export class Steward {
     this.#fetches.enter();
     if (layout?.epoch === this.env.arena.epoch())
       this.#takeOvers.enter(this.#survey(), before?.epoch === layout.epoch - 1 ? before : undefined);
-    else this.#inquiries.all = this.#inquiries.all.filter(({ waiting }) => waiting === undefined);
+    else this.#takeOvers.reset();
     if (layout !== undefined) this.#drops.enter(layout, before);
     this.#takeOver();
   }
@@ -177,7 +177,7 @@ export class Steward {
     this.#isUnsettled = false;
     this.stop();
     this.#links.reset();
-    this.#inquiries.all = [];
+    this.#inquiries.end(this.#inquiries.all);
     this.#recovery.reset();
     this.#merges.reset();
     this.#catchUp.forget();

@@ -19,14 +19,14 @@
  * of four copies and more, where the merged items may be on too few nodes for a majority, until catch-up has brought
  * them there.
  */
-import { type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
+import { SlotFlag, SlotState } from '../../store/index.js';
 import { TAKE_OVER_MS_MIN, takeOverMs } from '../health/timeouts.js';
 import { mayBeAsked } from '../records.js';
 import type { WorkerEnv } from './env.js';
 import { type Decision, decide, type Situation } from './failover.js';
 import type { Fetch, Fetches } from './fetches.js';
 import type { Holdings } from './holdings.js';
-import { type Inquiries, type Inquiry, slotOf } from './inquiries.js';
+import { type Inquiries, type Inquiry, slotOf, type Waiting } from './inquiries.js';
 import type { Layout } from './layout.js';
 import type { LinkMeters } from './link-meters.js';
 import { epochFrame, type PullAnswer } from './peer-frames.js';
@@ -69,14 +69,20 @@ export class TakeOvers {
   enter(survey: Survey, before: Layout | undefined): void {
     const { inquiries } = this.parts;
     const askedMs = this.#look();
-    const underWay = this.#underWay(survey);
-    for (const beganMs of new Set(underWay.map(({ waiting }) => waiting?.beganMs as number))) {
-      const together = underWay.filter(({ waiting }) => waiting?.beganMs === beganMs);
-      // Another node may have led in an epoch that this one has missed.
-      const former = before && together[0]?.former;
-      inquiries.begin(survey, inquiries.bitsOf(together), { former, beganMs, askedMs });
+    // Another node may have led in an epoch that this one has missed.
+    const underWay = this.#underWay(survey).filter(({ epoch }) => epoch === before?.epoch);
+    this.reset();
+    for (const waiting of new Set(underWay.map((inquiry) => inquiry.waiting as Waiting))) {
+      const together = underWay.filter((inquiry) => inquiry.waiting === waiting);
+      inquiries.begin(survey, inquiries.bitsOf(together), { ...waiting, askedMs });
     }
     this.#begin(survey, before);
+  }
+
+  /** Forgets the failovers under way. The next tick begins them anew. */
+  reset(): void {
+    const { inquiries } = this.parts;
+    inquiries.end(inquiries.all.filter(({ waiting }) => waiting !== undefined));
   }
 
   /** Asks the nodes that are needed, and serves the slots that need nobody more. */
@@ -103,6 +109,7 @@ export class TakeOvers {
     const handed = bothBits(slots, answer.slotsLed);
     if (!isNoSlot(handed)) {
       this.env.native.yield(number, epoch, handed);
+      inquiries.end(inquiries.among(handed));
       this.env.log('yielded', { epoch, to: number, slots: countSlots(handed) });
     }
     const inSync = withoutBits(bothBits(slots, answer.slotsInSync), handed);
@@ -135,7 +142,8 @@ export class TakeOvers {
   }
 
   #situationOf(layout: Layout, inquiry: Inquiry): Situation {
-    const { copies, former, waiting } = inquiry;
+    const { copies, former } = inquiry;
+    const { beganMs, askedMs } = inquiry.waiting as Waiting;
     const slot = slotOf(inquiry);
     const memberOf = (number: number) => layout.view.members.find((member) => member.number === number);
     const isAskable = (number: number): boolean => {
@@ -155,11 +163,11 @@ export class TakeOvers {
       isPartnerUnheard: neighbours.some((number) => layout.isPartner(slot, number) && isAskable(number)),
       isHolderAbsent: unheard(formerRow, layout.baseRow(slot)).some((one) => memberOf(one) && !canRespond(one)),
       isFencing: this.env.onPartition !== 'serve',
-      hasWaited: this.#watchedMs - (waiting?.beganMs ?? 0) >= TAKE_OVER_MS_MIN,
+      hasWaited: this.#watchedMs - beganMs >= TAKE_OVER_MS_MIN,
       canRespond,
       isOverdue: (number, isCovered) => {
         const timeoutMs = isCovered && number !== formerRow[0] ? 0 : this.#timeoutMs(inquiry, number, isCovered);
-        return this.#watchedMs - (waiting?.askedMs ?? 0) >= Math.max(TAKE_OVER_MS_MIN, timeoutMs);
+        return this.#watchedMs - askedMs >= Math.max(TAKE_OVER_MS_MIN, timeoutMs);
       },
     };
   }
@@ -188,11 +196,10 @@ export class TakeOvers {
   #serve({ epoch, view }: Layout, served: readonly Inquiry[], flags: number): void {
     if (served.length === 0) return;
     const { inquiries, recovery } = this.parts;
-    const slots: SlotBits = inquiries.bitsOf(served);
+    const slots = inquiries.bitsOf(served);
     const isMerging = flags !== 0 || view.rf >= MERGING_FROM_COPIES;
-    const tookMs = Math.round(this.#watchedMs - Math.min(...served.map(({ waiting }) => waiting?.askedMs ?? 0)));
-    recovery.hideStale(served);
-    recovery.awaitCopies(served);
+    const tookMs = Math.round(this.#watchedMs - ((served[0] as Inquiry).waiting as Waiting).askedMs);
+    recovery.prepare(served);
     this.env.native.finishTakeOver(epoch, slots, flags | (isMerging ? SlotFlag.MERGING : 0));
     // Before any replica is declared in sync, so that the note is lost only with a new report (rule 42).
     if (flags !== 0) this.env.native.noteLoss(firstSlotOf(slots));
