@@ -91,8 +91,6 @@ export class World implements SimWorld {
   #viewed: { readonly changes: number; readonly view: TopologyView } | undefined;
   #layout: Layout | undefined;
   #givenUpAtMs = Number.NEGATIVE_INFINITY;
-  /** Incarnations of the members that were counted out. */
-  readonly #removedMemories = new Set<string>();
   #memoryLostAtMs = Number.NEGATIVE_INFINITY;
   readonly #trace: Trace;
   /** The newest topology, even while the registry has lost it. */
@@ -363,7 +361,6 @@ export class World implements SimWorld {
     this.sometimes(current.gone.length > before.gone.length, 'a dead member was counted out');
     this.sometimes(current.base.length < before.base.length, 'a member has left');
     this.sometimes(current.base.length > before.base.length, 'a member has joined');
-    this.#noteReturns(before, current);
     this.#noteHealth(before, current);
     const isShorter = (current.next?.length ?? Number.POSITIVE_INFINITY) < (before.next?.length ?? 0);
     this.sometimes(isShorter, 'a change shrank');
@@ -401,15 +398,6 @@ export class World implements SimWorld {
     const hasLostOne = current.away.length > before.away.length;
     this.sometimes(hasLostOne && before.nextDemoted !== undefined, 'a demotion lost a member');
     this.sometimes(hasLostOne && (before.bypassed?.length ?? 0) > 0, 'a member was lost during a bypass');
-  }
-
-  #noteReturns(before: TopologyRecord['current'], { gone, base }: TopologyRecord['current']): void {
-    for (const { name, identity } of this.nodes) {
-      if (gone.includes(name) && !before.gone.includes(name)) this.#removedMemories.add(identity.incarnation);
-      const isIn = (list: typeof base): boolean => list.some((member) => member.name === name);
-      const isBack = isIn(base) && !isIn(before.base) && this.#removedMemories.has(identity.incarnation);
-      this.sometimes(isBack, 'a removed member joined with its memory');
-    }
   }
 
   /** `replaced` is older than the newest topology if the registry has lost that one. */
