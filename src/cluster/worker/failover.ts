@@ -161,7 +161,8 @@ function findGaps(evidence: Evidence, best: Copy): { gaps: PastRow[]; rows: Past
 function votingRows({ members, copies, rows, coming }: Evidence, isStrict: boolean): VotingRow[] {
   const trusted = [...copies.values()].filter(({ isGuess }) => !(isStrict && isGuess));
   const sureIn = Math.max(0, ...trusted.map((copy) => copy.sureIn));
-  const found = coming !== undefined && coming.epoch >= sureIn ? [coming] : [];
+  // A replica that has not noticed the hand-over stays sure, so no copy can vouch for the coming row.
+  const found = coming === undefined ? [] : [coming];
   let oldest: PastRow | undefined;
   for (oldest of rows) {
     if (oldest.writes === 'quorum' || (isStrict && oldest.writes === 'lone')) found.push(oldest);

@@ -94,6 +94,15 @@ it('the new replica set of a rebalance is awaited like the old one', () => {
   expect(verdict).toMatchObject({ awaited: [C, B, E], awaitedBefore: 2 });
 });
 
+it('a replica that has missed a hand-over does not vouch for the writes of the new replica set', () => {
+  const history = [
+    [A, B, C],
+    [A, B, C],
+  ];
+  const verdict = verdictOn(history, { [A]: inSync(1), [C]: inSync(2) }, { coming: { epoch: 1, voters: [D, A, B] } });
+  expect(verdict).toMatchObject({ isCovered: false, awaitedBefore: 2 });
+});
+
 it('nothing waits in a cluster without replicas', () => {
   expect(verdictOn([[B], [A]], { [A]: EMPTY }, { quorum: 1 })).toMatchObject({ awaitedBefore: 0 });
 });
