@@ -62,7 +62,7 @@ TEST("a command at level one that rests on an old value does not outrank the wri
        {"INCR {s}k", "APPEND {s}k 0", "EXPIRE {s}k 50", "GETEX {s}k EX 50", "SET {s}k 1 XX", "SET {s}k 1 KEEPTTL",
         "SET {s}k 1 IFEQ 100 GET", "DELEX {s}k IFEQ 100", "RENAME {s}k {s}new", "RENAME {s}old {s}k",
         "COPY elsewhere {s}k REPLACE", "MULTI; INCR {s}k; EXPIRE {s}k 50; EXEC",
-        "WATCH {s}old; MULTI; SET {s}k 1; EXEC"})
+        "WATCH {s}old; MULTI; SET {s}k 1; EXEC", "GETDEL {s}k"})
     CHECK_TEXT(afterDoubt(commands), "absent");
 }
 
@@ -80,7 +80,7 @@ TEST("a command that only reports what it replaces ends the doubt") {
                                "SET {s}new 1; RENAME {s}new {s}k"})
     CHECK_TEXT(afterDoubt(commands), "1");
   for (const char* commands :
-       {"DEL {s}old {s}k", "UNLINK {s}k", "GETDEL {s}k", "DELEX {s}k", "MULTI; INCR {s}k; DEL {s}k; EXEC"})
+       {"DEL {s}old {s}k", "UNLINK {s}k", "DELEX {s}k", "MULTI; INCR {s}k; DEL {s}k; EXEC"})
     CHECK_TEXT(afterDoubt(commands), "(nil)");
 }
 

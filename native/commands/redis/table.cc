@@ -39,7 +39,7 @@ constexpr Command COMMANDS[] = {
     {"setex", 4, W, ONE, setEx},
     {"psetex", 4, W, ONE, setEx},
     {"getset", 3, R | W, ONE, getSet, nullptr, Split::NONE, always},
-    {"getdel", 2, R | W, ONE, getDel, nullptr, Split::NONE, always},
+    {"getdel", 2, R | W, ONE, getDel},
     {"getex", -2, R | W, ONE, getEx},
     {"mget", -2, R, ALL, mget, nullptr, Split::LIST},
     {"mset", -3, W, PAIRS, mset, nullptr, Split::OK},

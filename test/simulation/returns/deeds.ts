@@ -120,6 +120,7 @@ const OF_TEXT: readonly Deed[] = [
   { name: 'EXPIRE', run: ({ redis }, key) => redis('EXPIRE', key, '3600'), result: same },
   { name: 'SET NX', run: ({ redis }, key) => redis('SET', key, 'added', 'NX'), result: ifAbsent('added') },
   { name: 'SET XX', run: ({ redis }, key) => redis('SET', key, 'swapped', 'XX'), result: ifPresent('swapped') },
+  { name: 'GETDEL', run: ({ redis }, key) => redis('GETDEL', key), result: gone },
   { name: 'APPEND', run: ({ redis }, key) => redis('APPEND', key, '+'), result: appended },
 ];
 
