@@ -117,8 +117,8 @@ export const Opcode = {
    * u8 x 2 zero, u64 since ms. Value: bitmap of slots. The items come as ITEMS on the asked node's own link. The answer
    * comes when all were applied. Its value: bitmap of the slots for which the asked node was in sync when the former
    * leader ended, then bitmap of the slots that it leads itself, then the coverage in that or a lower form
-   * (cluster/worker/coverage.ts). Its extras: u64 ms; in the slots in sync the asked node has all that the former leader
-   * wrote before that. STALE, BUSY.
+   * (cluster/worker/coverage.ts). Its extras: u64 ms; in the slots in sync the asked node has all that the former
+   * leader wrote before that. STALE, BUSY.
    */
   PULL: 0x45,
   /**

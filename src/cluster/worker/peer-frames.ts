@@ -23,7 +23,7 @@ export interface PullAnswer {
   readonly slotsInSync: SlotBits;
   /** Slots that the answering node leads itself, because they were handed over to it. */
   readonly slotsLed: SlotBits;
-  /** What its copy of each slot that was asked for covers (coverage.ts). Empty if either node is of an older release. */
+  /** What its copy of each requested slot covers (coverage.ts). Empty if either node is of an older release. */
   readonly coverage: Buffer;
 }
 

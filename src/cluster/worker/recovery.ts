@@ -71,7 +71,7 @@ export class Recovery {
     for (const [number, slots] of this.#wanted) this.parts.fetches.ask(number, { epoch, sinceMs: 0, slots });
   }
 
-  /** Slots in doubt in which even blind writes above `one` wait: a majority was not asked, or the doubt is about to end. */
+  /** Slots in doubt where even blind writes above `one` wait: no majority was asked, or the doubt is about to end. */
   unsettled({ layout, sets }: Survey): SlotBits {
     const doubtful = sets.ledWith(SlotFlag.POSSIBLE_LOSS);
     this.#inquiries.adopt(layout);
@@ -88,7 +88,7 @@ export class Recovery {
     return withoutBits(doubtful, this.#inquiries.bitsOf(this.#inquiries.among(doubtful).filter(mayGoOn)));
   }
 
-  /** Applies the verdicts of a failover, before its slots are served. An earlier doubt's drop does not go on in them. */
+  /** Applies a failover's verdicts before its slots are served. An earlier doubt's drop does not go on in them. */
   prepare(served: readonly Inquiry[]): void {
     if (this.#drop !== undefined) this.#drop.slots = withoutBits(this.#drop.slots, this.#inquiries.bitsOf(served));
     this.#hideStale(served);

@@ -71,7 +71,7 @@ const LINES: Readonly<Record<string, Line>> = {
   'stale-dropped': ['warn', 'dropped items that may be stale, because no node has all the writes that came after them'],
   'given-up': [
     'warn',
-    'this node was given up, and may have missed deletes: it drops its items, except those kept for a merge with --rf 1',
+    'this node was given up, and may have missed deletes: it drops its items, except those that --rf 1 keeps',
   ],
   'writes-lost': ['error', 'acknowledged writes are lost, or may be: the copies that had them will not return'],
   'all-asked': ['info', 'slots with a possible loss were merged: no other node has more of their items'],

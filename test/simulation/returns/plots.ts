@@ -1,6 +1,6 @@
 /**
- * The stories of `--returns`. Seeds take turns in them, so that a few dozen seeds play them all. The seed draws the rest:
- * the size of the cluster, how nodes fail, and the keys.
+ * The stories of `--returns`. Seeds take turns in them, so that a few dozen seeds play them all. The seed draws the
+ * rest: the size of the cluster, how nodes fail, and the keys.
  */
 import { DROP_DELAY_MS } from '../../../src/cluster/worker/drops.js';
 import type { WorldOptions } from '../world/parts.js';

@@ -26,7 +26,7 @@ export function asMember(installation: Installation, self: number): Installation
   };
 }
 
-/** The plain set that an `ifAbsent` or `keepTtl` at `one` amounts to for a missing key; undefined for other requests. */
+/** The plain set that an `ifAbsent` or `keepTtl` at `one` amounts to for a missing key; otherwise undefined. */
 export function asBlindWrite(frame: RequestFrame, native: NativeWorker): Buffer | undefined {
   const { opcode, flags } = frame;
   const isDerived = opcode === Opcode.SET && (flags & LEVEL_MASK) === 0 && (flags & (IF_ABSENT | KEEP_TTL)) !== 0;
