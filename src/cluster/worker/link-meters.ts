@@ -17,6 +17,8 @@ interface Measured {
   readonly meter: LinkMeter;
   readonly health: LinkHealth;
   readonly isUnheard: boolean;
+  /** When the link was last seen slow. */
+  readonly slowAtMs: number;
 }
 
 export class LinkMeters {
@@ -52,6 +54,11 @@ export class LinkMeters {
     return Math.min(unansweredMs, unheardMs);
   }
 
+  /** Whether the link is slow, or was within a lease: its backlog may still be arriving. */
+  wasSlow(number: number): boolean {
+    return this.env.monoMs() - (this.#peers.get(number)?.slowAtMs ?? -Infinity) < this.leaseMs;
+  }
+
   reset(): void {
     this.#peers = new Map();
   }
@@ -68,12 +75,17 @@ export class LinkMeters {
     for (const { name, number, isResting } of members.filter((one) => one.number !== self.number && mayBeAsked(one))) {
       const reading = native.readLink(number);
       if (isResting && reading.connection < 0) continue;
-      const { meter = new LinkMeter(), isUnheard: wasUnheard = false } = this.#peers.get(number) ?? {};
+      const {
+        meter = new LinkMeter(),
+        isUnheard: wasUnheard = false,
+        slowAtMs = -Infinity,
+      } = this.#peers.get(number) ?? {};
       meter.look(reading, native.peerNews(number).heardAtMs, nowMs);
       const isUnheard = meter.unheardMs >= silentMsMax;
       if (isUnheard && !wasUnheard) this.#detach(number);
       isLagging ||= reading.isAhead && !isUnheard;
-      peers.set(number, { meter, health: meter.health(name, silentMsMax), isUnheard });
+      const health = meter.health(name, silentMsMax);
+      peers.set(number, { meter, health, isUnheard, slowAtMs: health.state === 'slow' ? nowMs : slowAtMs });
     }
     this.#peers = peers;
     this.#laggingLooks = isLagging ? this.#laggingLooks + 1 : 0;

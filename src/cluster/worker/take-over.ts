@@ -176,7 +176,7 @@ export class TakeOvers {
     const { links } = this.parts;
     const { leaseMs } = links;
     if (links.silentMsOf(number) >= leaseMs) return 0;
-    if (links.of(number)?.state === 'slow') return SLOW_LINK_LEASES * leaseMs;
+    if (links.wasSlow(number)) return SLOW_LINK_LEASES * leaseMs;
     const wasInSync = copies.get(this.env.self.number)?.wasInSync === true;
     return wasInSync && !isCovered ? leaseMs : takeOverMs(links.of(number), leaseMs);
   }

@@ -41,6 +41,7 @@ const DRAWN = {
   'two nodes late, a third returns with links that are not measured yet': 390_417_495,
   '200 ms late, a member returns just before the demotion': 599_952_853,
   'capped inbound, a sound leader seals a slot for a join': 984_825_239,
+  'capped outbound, the link recovers while a returned node waits for its backlog': 1_661_275_438,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [

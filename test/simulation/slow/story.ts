@@ -167,12 +167,36 @@ export class Story {
     const { stage } = this;
     for (let inARow = 0; inARow < QUICK_ROUNDS; ) {
       await stage.wait(ROUND_PAUSE_MS);
+      const narrow = this.#widenIfStuck();
+      if (narrow !== undefined) {
+        const leftMs = this.#troubledAtMs + RELIEF_MS_MAX - stage.nowMs;
+        await stage.expect('a return ends on a wider link', leftMs, () => !this.#isOtherReturning());
+        narrow();
+      }
       const tookMs = await this.#gauge();
       inARow = tookMs <= QUICK_MS_MAX ? inARow + 1 : 0;
       if (inARow === 0 && stage.nowMs > this.#troubledAtMs + RELIEF_MS_MAX)
         throw new Stall(`no progress: calls still take ${tookMs.toFixed(0)} ms after ${RELIEF_MS_MAX} ms`);
     }
     stage.world.note(`calls are quick after ${(stage.nowMs - this.#troubledAtMs).toFixed(0)} ms`);
+  }
+
+  /**
+   * A capped node leads while the other copy is away. By the guarantees, that copy's return does not end while the link
+   * cannot carry its writes. So the link is widened until a stuck return is over, as for a change.
+   */
+  #widenIfStuck(): (() => void) | undefined {
+    const { stage, plot } = this;
+    const isStuck = stage.nowMs > this.#troubledAtMs + STUCK_MS / 2 && this.#isOtherReturning();
+    return this.#impairment.kind === 'capped' && plot.way !== 'in' && isStuck
+      ? widenSoon(stage.world, this.#victim)
+      : undefined;
+  }
+
+  #isOtherReturning(): boolean {
+    const { stage } = this;
+    const isReturning = (node: SimNode): boolean => stage.memberOf(node)?.state === 'returning' || node.isTakingOver();
+    return stage.world.nodes.some((node) => node !== this.#victim && isReturning(node));
   }
 
   /** The time to write a key of every slot at `quorum`, and to read them all. Infinity if that fails. */
