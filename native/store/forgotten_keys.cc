@@ -102,8 +102,11 @@ bool ForgottenKeys::has(uint64_t hash) const {
   return true;
 }
 
+// A filter that began when the floor had passed the awaited writes, as after a restart, lets none of them in.
 bool ForgottenKeys::isPrecise(uint16_t slot) const {
-  return covers(slot) && head_->keys.load() * FILTER_BITS_PER_KEY <= bits_;
+  if (!covers(slot) || head_->keys.load() * FILTER_BITS_PER_KEY > bits_) return false;
+  const SlotDoubt* doubt = Coverage(view_).findDoubt(slot);
+  return doubt == nullptr || doubt->awaitedBefore == 0 || starts_[slot].epoch < doubt->awaitedBefore;
 }
 
 // An arena is repaired before it gets its side memory, and so before there is a filter.

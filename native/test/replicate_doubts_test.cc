@@ -1,5 +1,6 @@
 // What a leader may say above level `one` about a state that other copies may lack, or may have replaced.
 #include "../store/forgotten_keys.h"
+#include "../store/slot_bits.h"
 #include "replicate_support.h"
 
 using namespace replicate;
@@ -197,4 +198,14 @@ TEST("a stand-in knows which of its writes it has evicted, up to 2,700 keys for 
   };
   CHECK(knowsAfter(2'700));
   CHECK(!knowsAfter(3'000));
+}
+
+TEST("a stand-in that has evicted and then lost its filter does not claim to know what it has evicted") {
+  Synced cluster(2);
+  const henge::View& view = cluster.node(1).worker().view();
+  view.slots[0].raiseFloor({3, 1, 1});
+  leadInDoubt(cluster);
+  const std::string knowing = cluster.node(1).copies().slots.knowingForgotten(ALL_SLOTS);
+  CHECK(!henge::hasSlot(knowing, 0));
+  CHECK(henge::hasSlot(knowing, 1));
 }

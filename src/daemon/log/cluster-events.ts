@@ -73,7 +73,7 @@ const LINES: Readonly<Record<string, Line>> = {
     'warn',
     'this node was given up, and may have missed deletes: it drops its items, except those that --rf 1 keeps',
   ],
-  'writes-lost': ['error', 'acknowledged writes are lost, or may be: the copies that had them will not return'],
+  'writes-lost': ['error', 'acknowledged writes are lost, or may be: their copies are gone, or cannot be merged'],
   'all-asked': ['info', 'slots with a possible loss were merged: no other node has more of their items'],
 };
 
