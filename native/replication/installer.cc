@@ -326,9 +326,7 @@ void Installer::reviewReceived(const Installation& installation) {
     const Row row = rowOf(installation, slot);
     if (before.state != SlotState::JOINING || before.epoch >= installation.epoch) return;
     if (isAloneIn(row)) addSlot(&orphaned, slot);
-    const SlotCoverage* coverage = Coverage(view_).find(slot);
-    const bool isKept = coverage != nullptr && coverage->completeIn != 0 && coverage->completeIn < coverage->keptSince;
-    if (isKept && leaderOf(view_, row) != before.leader) addSlot(&unproven, slot);
+    if (isKeptCopy(view_, slot) && leaderOf(view_, row) != before.leader) addSlot(&unproven, slot);
   });
   noteForfeit(unproven, noSlots(view_));
   LeftOvers(view_, locker_).remove(unproven, installation.epoch);

@@ -46,6 +46,11 @@ bool isCountedOn(const View& view) {
 
 bool hasOneCopy(const View& view) { return view.header->rf.load() == 1 && view.header->settledRf.load() <= 1; }
 
+bool isKeptCopy(const View& view, uint16_t slot) {
+  const SlotCoverage* coverage = Coverage(view).find(slot);
+  return coverage != nullptr && coverage->completeIn != 0 && coverage->completeIn < coverage->keptSince;
+}
+
 std::string LeftOvers::kept() const {
   std::string slots = noSlots(view_);
   if (!hasOneCopy(view_)) return slots;

@@ -25,6 +25,8 @@ Standing installedStanding(const View& view);
 bool isCountedOn(const View& view);
 // Whether the installed replication factor is 1, and is not changing.
 bool hasOneCopy(const View& view);
+// Whether a joining node has kept this copy from before it was given up, and is not in sync yet.
+bool isKeptCopy(const View& view, uint16_t slot);
 
 // Sets of slots (slot_bits.h) of a node that is in no row.
 class LeftOvers {

@@ -197,6 +197,9 @@ std::optional<Applied> WholeSlots::mergeFloor(const Item& floor, const Arrival& 
     // Until the dropped items that still exist have come again, this replica must not claim to be in sync.
     const SlotMoment moment = momentOf(view_, slot);
     if (moment.state == SlotState::REPLICA) setMoment(view_, slot, afterLoss(moment, false));
+    const bool isForfeit = moment.state == SlotState::JOINING && hasOneCopy(view_) && isKeptCopy(view_, slot);
+    if (isForfeit && Record(view_, entry.offset()).kind() == RecordKind::ITEM)
+      view_.header->staleItemsDropped.fetch_add(1, std::memory_order_relaxed);
     index.remove(entry);
     leftNs -= REMOVE_NS;
   };

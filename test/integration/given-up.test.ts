@@ -62,7 +62,7 @@ async function found(cluster: TestCluster, names: readonly string[]): Promise<nu
   return (await client.getMany([...names])).filter((value) => value !== undefined).length;
 }
 
-const warnings = (cluster: TestCluster) => cluster.log.filter(({ event }) => event === 'given-up');
+const warnings = (cluster: TestCluster, name = 'given-up') => cluster.log.filter(({ event }) => event === name);
 
 describe.each(['paused', 'killed'] as const)('a node that was %s and given up', { timeout: TIMEOUT_MS }, (how) => {
   test('undoes no delete when it joins a member that has restarted empty, and says what it dropped', async () => {
@@ -98,7 +98,7 @@ describe('with --rf 1, a node that was given up', { timeout: TIMEOUT_MS }, () =>
     expect(warnings(cluster)).toMatchObject([{ items: 0, keptItems: expect.toSatisfy((items) => items > 0) }]);
   });
 
-  test('undoes no delete that the next leader has lost in a restart', async () => {
+  test('undoes no delete that the next leader has lost in a restart, and says what it drops for that', async () => {
     await using cluster = await start(1);
     await giveUp(cluster, 'killed');
     await cluster.node('a').kill();
@@ -106,5 +106,7 @@ describe('with --rf 1, a node that was given up', { timeout: TIMEOUT_MS }, () =>
     await comeBack(cluster, 'killed');
     await becomes(cluster, 'a', 'a:in,b:in');
     expect(await found(cluster, DELETED)).toBe(0);
+    const keptItems = warnings(cluster)[0]?.keptItems;
+    await expect.poll(() => warnings(cluster, 'stale-dropped')).toMatchObject([{ items: keptItems }]);
   });
 });

@@ -66,6 +66,8 @@ export class Drops {
   #looked: Survey | undefined;
   #isTimerSet = false;
   #isMember = true;
+  /** The arena's count of stale items when this node began to join; undefined: it is not joining. */
+  #staleAtJoin: number | undefined;
 
   constructor(private readonly env: WorkerEnv) {
     this.#spent = noSlots(env.arena.slots);
@@ -77,6 +79,17 @@ export class Drops {
     if (before !== undefined && completes(before.view, layout.view)) this.#spent = slotsIn(before);
     this.#spent = withoutBits(this.#spent, slotsIn(layout));
     this.#free = withoutBits(this.#free, slotsIn(layout));
+    this.#reportJoin(layout.view);
+  }
+
+  /** With one copy, the leaders' floors may have removed items that this node kept when it was given up. */
+  #reportJoin({ members }: TopologyView): void {
+    const isJoining = members.some(({ number, isJoining }) => number === this.env.self.number && isJoining);
+    if (isJoining === (this.#staleAtJoin !== undefined)) return;
+    const { staleItemsDropped } = this.env.arena.stats();
+    const items = staleItemsDropped - (this.#staleAtJoin ?? staleItemsDropped);
+    this.#staleAtJoin = isJoining ? staleItemsDropped : undefined;
+    if (items > 0) this.env.log('stale-dropped', { items });
   }
 
   /** Some slots wait to be dropped now. */
