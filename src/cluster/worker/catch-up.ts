@@ -130,15 +130,12 @@ export class CatchUp {
     this.#rooms.clear();
     this.#resends.clear();
     this.#due.clear();
+    // A declaration that crosses a new epoch is refused, and must not wait for the backoff of the last one.
+    this.#again.clear();
     for (const leg of legs) {
       leg.stream.stop();
       this.#fail(leg);
     }
-  }
-
-  forget(): void {
-    this.reset();
-    this.#again.clear();
   }
 
   tick(survey: Survey): void {

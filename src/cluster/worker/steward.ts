@@ -180,7 +180,6 @@ export class Steward {
     this.#inquiries.end(this.#inquiries.all);
     this.#recovery.reset();
     this.#merges.reset();
-    this.#catchUp.forget();
     this.#holdings.forget();
     return true;
   }

@@ -42,6 +42,7 @@ const DRAWN = {
   '200 ms late, a member returns just before the demotion': 599_952_853,
   'capped inbound, a sound leader seals a slot for a join': 984_825_239,
   'capped outbound, the link recovers while a returned node waits for its backlog': 1_661_275_438,
+  '200 ms late, its declaration of a copy crosses the epoch of a rebalance': 1_438_855_513,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [
