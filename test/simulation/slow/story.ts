@@ -106,7 +106,7 @@ export class Story {
     await this.#strike('before the demotion', isDemotedByHand ? 0 : 4_000);
     await stage.expect(`${name} is demoted`, RELIEF_MS_MAX, isRelieved);
     await this.#strike('during the hand-over', 3 * delayMs);
-    await stage.expect('the hand-over ends', RELIEF_MS_MAX, () => stage.world.view.next === undefined);
+    await this.#expectHandOver();
     await this.#expectQuickCalls();
     if (await this.#strike('while demoted', 3_000)) await this.#expectQuickCalls();
     // Long enough for a node that is still slow to be taken back by mistake.
@@ -163,6 +163,16 @@ export class Story {
     return true;
   }
 
+  async #expectHandOver(): Promise<void> {
+    const { stage } = this;
+    const endMs = stage.nowMs + RELIEF_MS_MAX;
+    const isOver = (): boolean => stage.world.view.next === undefined;
+    if (isOver() || (await stage.world.schedule.runUntil(stage.nowMs + STUCK_MS / 2, isOver))) return;
+    const narrow = this.#widenIfStuck();
+    await stage.expect('the hand-over ends', endMs - stage.nowMs, isOver);
+    narrow?.();
+  }
+
   async #expectQuickCalls(): Promise<void> {
     const { stage } = this;
     for (let inARow = 0; inARow < QUICK_ROUNDS; ) {
@@ -187,7 +197,7 @@ export class Story {
    */
   #widenIfStuck(): (() => void) | undefined {
     const { stage, plot } = this;
-    const isStuck = stage.nowMs > this.#troubledAtMs + STUCK_MS / 2 && this.#isOtherReturning();
+    const isStuck = stage.nowMs >= this.#troubledAtMs + STUCK_MS / 2 && this.#isOtherReturning();
     return this.#impairment.kind === 'capped' && plot.way !== 'in' && isStuck
       ? widenSoon(stage.world, this.#victim)
       : undefined;
