@@ -203,6 +203,8 @@ class Histories {
     state.writes = state.writes
       .map((write) => ((write.holders & bitsOf(unheard)) === 0 ? write : { ...write, holders: write.holders | leader }))
       .filter(({ holders }) => isCovered || (state.doubt === undefined ? holders & leader : holders) !== 0);
+    // The items that these writes could have replaced are dropped for good.
+    if (isFinal) state.writes = state.writes.filter(({ level, epoch }) => level !== 'one' || epoch > staleBefore);
     node.isInSync = state.doubt === undefined;
     node.isUnproven = false;
     if (!isHiding) node.completeIn = state.rows.length;
