@@ -8,7 +8,7 @@
  *
  * Items are hidden first because the node that can vouch for them may only be starting later than this one. The doubt
  * is over when every node that the verdict awaits, and every member that holds the slot by the table, has responded.
- * What is hidden or awaited stands in shared memory; a new steward asks everybody again.
+ * Only the hidden and awaited epochs are in shared memory, so a new steward asks every node again.
  */
 import { type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import { readCopies } from './coverage.js';
