@@ -7,10 +7,23 @@ namespace henge {
 namespace {
 
 constexpr uint64_t GENERATION_MASK = 0xffff;
+// The interval of heartbeats, and as much for a late link.
+constexpr uint64_t WATERMARK_LAG_MS = 1'000;
+// Above the longest failover with default leases, 22 s. The ghosts of a node that is gone must make room some time.
+constexpr uint64_t SILENCE_MS_MAX = 30'000;
 
 uint64_t sinceWord(uint64_t ms, uint64_t before) { return ms << 16 | ((before + 1) & GENERATION_MASK); }
 
 }  // namespace
+
+uint64_t watermarkAgeMs(const View& view, uint16_t node) {
+  for (uint32_t i = 0; i < PEERS_MAX && node != 0; i++) {
+    if (view.peers[i].node.load(std::memory_order_acquire) != node) continue;
+    const uint64_t heardAtMs = view.peers[i].heardAtMs.load(std::memory_order_acquire);
+    return WATERMARK_LAG_MS + std::min(std::max(steadyMs(view), heardAtMs) - heardAtMs, SILENCE_MS_MAX);
+  }
+  return 0;
+}
 
 uint32_t Peers::find(uint16_t node) const {
   for (uint32_t i = 0; i < PEERS_MAX && node != 0; i++) {

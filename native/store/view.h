@@ -19,6 +19,8 @@ struct View;
 
 // See forgotten_keys.h.
 void noteForgotten(const View& view, uint64_t hash, uint16_t slot, const Version& version);
+// How old the watermark of another replica of this leader may be. It stands still while the leader is silent.
+uint64_t watermarkAgeMs(const View& view, uint16_t node);
 
 struct View : Shape {
   char* base = nullptr;
@@ -116,8 +118,13 @@ struct View : Shape {
     const uint32_t segment = segmentOf(slot);
     segments[segment].hasVersionGhosts = 1;
     VersionGhosts::Ghost displaced;
-    if (versionGhostsOf(segment).put(hash, version, slot, &displaced))
+    if (versionGhostsOf(segment).put(hash, version, slot, &displaced, [this](const auto& one) { return rankOf(one); }))
       forgetVersion(displaced.hash, displaced.slot, displaced.version());
+  }
+  // A stand-in's ghosts age from the lagging copy's watermark, because its failover will ask for all that is younger.
+  Version rankOf(const VersionGhosts::Ghost& ghost) const {
+    if (static_cast<SlotState>(slots[ghost.slot].state) != SlotState::JOINING) return ghost.version();
+    return {ghost.epoch, ghost.time + (watermarkAgeMs(*this, ghost.node) << 16), ghost.node};
   }
   void forgetVersion(uint64_t hash, uint16_t slot, const Version& version) const {
     if ((slots[slot].flags & SlotFlag::POSSIBLE_LOSS) != 0) noteForgotten(*this, hash, slot, version);
