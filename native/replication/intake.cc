@@ -98,6 +98,7 @@ void Intake::noteTombstone(const Item& tombstone, const Entry& entry, const KeyP
   if (isOfDelete(tombstone.version, tombstone.expiresAt, atMs)) return store_.noteDelete(place.hash, atMs);
   if (!entry.exists() || Record(view_, entry.offset()).kind() != RecordKind::ITEM) return;
   const Record item(view_, entry.offset());
+  if (store_.isCleared(item)) return store_.noteDelete(place.hash, store_.chunkMs());
   store_.side().noteRemoval(place.hash, item.isExpired(atMs) ? Removal{Cause::EXPIRED, item.expiresAt(), 0}
                                                              : Removal{Cause::EVICTED, atMs, item.expiresAt()});
 }

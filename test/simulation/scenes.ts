@@ -183,6 +183,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
   ...upTo(STOP_SEEDS).map((seed): [string, Scene] => [`turns: seed ${seed}`, () => tookTurns(seed)]),
   ...FOUND_RESTARTS.map((seed): [string, Scene] => [`found: restarts, seed ${seed}`, () => simulateRestarts(seed)]),
   ...FOUND_WITH_FEATURES.map((seed): [string, Scene] => [`found: seed ${seed}`, () => simulate(worldOf(seed))]),
+  [
+    'found: a replica explains a cleared key as deleted, though its leader confirmed the miss',
+    () => simulate({ ...worldOf(2_028_553_196), hasDemotions: true }),
+  ],
   ...FOUND.map((seed): [string, Scene] => [`found: seed ${seed}`, () => simulate(usualWorldOf(seed))]),
   ...[2, 3].flatMap((rf) =>
     upTo(STOP_SEEDS).map((seed): [string, Scene] => [
