@@ -8,8 +8,10 @@ import { IMPAIRMENTS, type Impairment, type Plot } from './plots.js';
 
 /** A starved node runs for so long at a time. Its overdue timers need 10 ms of that. */
 const SLICE_MS = 15;
-/** A capped node gets this share of the rate that it needs. */
+/** A capped node gets this share of the rate that an average node needs. */
 const CAP_SHARE = [0.4, 0.7] as const;
+/** And at most this share of its own need. With few slots it would not be slow otherwise. */
+const CAP_SHARE_MAX = 0.8;
 /** The rates are scaled down with the data, but heartbeats and small calls are not. */
 const OVERHEAD_BYTES_PER_MS = 8;
 /** The items that keep memories full are about as many as those of the flood. */
@@ -64,8 +66,10 @@ function delayLink({ world, random, node, badLinks }: Victim, delayMs: number): 
 function cap({ world, random, plot, node }: Victim): () => void {
   const { rf, nodes, linkBytesPerMs, isFull } = world.options;
   const bottlenecks = waysOf(plot).map((way) => {
-    const needed = (FLOOD_BYTES_PER_MS * (isFull ? FILLED_FACTOR : 1) * (way === 'in' ? rf : rf - 1)) / nodes;
-    const bottleneck = new Bottleneck(world.schedule, OVERHEAD_BYTES_PER_MS + needed * random.between(...CAP_SHARE));
+    const flood = FLOOD_BYTES_PER_MS * (isFull ? FILLED_FACTOR : 1);
+    const drawn = ((flood * (way === 'in' ? rf : rf - 1)) / nodes) * random.between(...CAP_SHARE);
+    const limit = flood * shareOf(world, node, way) * CAP_SHARE_MAX;
+    const bottleneck = new Bottleneck(world.schedule, OVERHEAD_BYTES_PER_MS + Math.min(drawn, limit));
     world.network.gate(node.name, way).bottleneck = bottleneck;
     return bottleneck;
   });
@@ -73,6 +77,14 @@ function cap({ world, random, plot, node }: Victim): () => void {
     for (const bottleneck of bottlenecks) bottleneck.bytesPerMs = linkBytesPerMs;
     for (const way of waysOf(plot)) world.network.gate(node.name, way).bottleneck = undefined;
   };
+}
+
+/** How often an average write passes the node's link in this direction. */
+function shareOf({ layout }: World, { member }: SimNode, way: 'in' | 'out'): number {
+  const rows = Array.from({ length: layout.slots }, (_, slot) => layout.baseRow(slot));
+  const passes = (row: readonly number[]): number =>
+    way === 'in' ? Number(row.includes(member.number)) : Number(row[0] === member.number) * (row.length - 1);
+  return rows.reduce((sum, row) => sum + passes(row), 0) / rows.length;
 }
 
 /** After a while a capped node gets more than it needs. Returns a function that undoes it. */
