@@ -44,6 +44,8 @@ import { type Candidates, fitnessOf, isChangeWanted, newcomers, planned } from '
 
 /** Rounds of silence before a member counts as dead whose lease may have lapsed for want of the registry. */
 const SILENT_ROUNDS = 2;
+/** A graceful stop waits so long for a demotion: ten round trips of 200 ms, and a fifth of RELIEF_MS_MAX. */
+const DEMOTION_MS_MAX = 2_000;
 
 /** When members count as dead. */
 export interface Patience {
@@ -66,6 +68,8 @@ export interface Known extends Patience, Candidates {
   readonly leasesResetAtMs: number;
   /** Since when each member has been away, as far as this node saw it. */
   readonly awaySinceMs: ReadonlyMap<string, number>;
+  /** When this node adopted the current epoch. */
+  readonly epochSinceMs?: number;
 }
 
 export type Decision =
@@ -92,7 +96,7 @@ export function decide(all: Known, nowMs: number): Decision {
 /** Whether only news can change the decision. While a member is missing or returning, time can change it too. */
 export function isInOrder(known: Known): boolean {
   const { current } = known.topology;
-  const isAbsent = ({ name }: { readonly name: string }): boolean => !known.alive.has(name);
+  const isAbsent = ({ name }: { readonly name: string }): boolean => known.alive.get(name)?.isResting ?? true;
   const waiting = [...current.away, ...current.returning, ...outsiders(known)];
   return waiting.length === 0 && !participantsOf(current).some(isAbsent);
 }
@@ -133,6 +137,11 @@ function outsiders(known: Known): readonly string[] {
   return [...current.away.filter(isBack), ...joining];
 }
 
+/** A stop would suspend the demotion, and the slow member would take over every slot that it has just offered. */
+function isDemoting({ topology: { current }, epochSinceMs = -Infinity }: Known, nowMs: number): boolean {
+  return current.nextDemoted !== undefined && !current.isCancelled && nowMs - epochSinceMs < DEMOTION_MS_MAX;
+}
+
 /** Members that are about to stop. If all are, one of them stays in its place. */
 function restingMembers({ alive, topology: { current } }: Known, dead: readonly string[]): readonly string[] {
   const isThere = (name: string): boolean => !current.away.includes(name) && !dead.includes(name);
@@ -169,7 +178,7 @@ function deadMembers(known: Known, nowMs: number): readonly string[] | 'ask agai
 function nextEpoch(known: Known, dead: readonly string[], nowMs: number): EpochRecord | undefined {
   const { current } = known.topology;
   const names = participantsOf(current).map(({ name }) => name);
-  const goesToRest = restingMembers(known, dead);
+  const goesToRest = dead.length === 0 && isDemoting(known, nowMs) ? [] : restingMembers(known, dead);
   const isMissing = (name: string): boolean =>
     current.away.includes(name) ? !isBack(known, name) : dead.includes(name) || goesToRest.includes(name);
   const missing = names.filter(isMissing);

@@ -165,9 +165,8 @@ export class Demotions {
   #isDue({ name, isManual, isDemoted }: Omit<NodeHealth, 'obstacle'>, { leadership, current }: Facts): boolean {
     if (isManual) return true;
     const { state, forMs, relapses, demotion } = this.#courses.get(name) as Course;
-    if (!isDemoted) return state === 'slow' && forMs >= SLOW_FOR_MS;
-    // Its slots are on their way back, which only new slowness reverses.
-    if (current.nextDemoted?.includes(name) === false) return state === 'slow';
+    // Slots on their way back get that time to arrive: a cancelled offer costs its calls a failover on the slow link.
+    if (!isDemoted || current.nextDemoted?.includes(name) === false) return state === 'slow' && forMs >= SLOW_FOR_MS;
     const { promoted } = leadership ?? {};
     const isPromoted = !demotion?.wasSlow || (promoted?.name === name && promoted.epoch >= demotion.epoch);
     return state !== 'well' || (!isPromoted && forMs < backoffMs(relapses, WELL_FOR));

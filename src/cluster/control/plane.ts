@@ -468,6 +468,7 @@ export class ControlPlane {
       leasesChangedAtMs: this.#leases.changedAtMs,
       leasesResetAtMs: this.#leases.resetAtMs,
       awaySinceMs: this.#awaySinceMs,
+      epochSinceMs: this.#epochSinceMs,
       round: this.#prober.last,
       isGathering: this.#leases.isGathering(nowMs),
       swap: this.records.leadership?.swap,

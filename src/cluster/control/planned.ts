@@ -105,6 +105,7 @@ function advanced(known: Candidates, { missing, absent, isSteady }: Situation): 
   if (isSettled && wereAllPart && isDone(known)) return isCancelled ? none : done;
   if (isCancelled) return stays;
   if (nextDemoted !== undefined) {
+    if (isSteady && isDemotedByReturn(known)) return done;
     // A step of the factor lets it end first: a slow node needs longer to take slots back than to be handed them.
     const isWanted = isDemotionDue(known) || nextDemoted.join() === known.wish?.demoted.join();
     return { ...stays, isCancelled: !isWanted && areAllIn(known) };
@@ -215,6 +216,20 @@ function isDone({ topology: { current }, alive }: Candidates): boolean {
     return (
       record?.epoch === current.epoch && (mayLag || record.syncedEpoch === current.epoch) && record.handOvers === 0
     );
+  });
+}
+
+/**
+ * Whether a demotion has nothing left to move, because its members are returning and so come last in their rows anyway.
+ * It must not wait for them: on a full link their return does not end, and afterwards they would lead again.
+ */
+function isDemotedByReturn({ topology: { current }, alive }: Candidates): boolean {
+  const { epoch, away, returning, demoted = [], nextDemoted = [] } = current;
+  if (away.length > 0 || returning.length === 0) return false;
+  return participantsOf(current).every(({ name }) => {
+    const record = alive.get(name);
+    if (record?.epoch !== epoch || record.handOvers !== 0 || record.possibleLossSlots !== 0) return false;
+    return nextDemoted.includes(name) === (returning.includes(name) || demoted.includes(name));
   });
 }
 

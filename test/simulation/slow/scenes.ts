@@ -43,6 +43,14 @@ const DRAWN = {
   'capped inbound, a sound leader seals a slot for a join': 984_825_239,
   'capped outbound, the link recovers while a returned node waits for its backlog': 1_661_275_438,
   '200 ms late, its declaration of a copy crosses the epoch of a rebalance': 1_438_855_513,
+  'demoted by hand, a full stand-in keeps the traces of a killed leader until the failover': 1_327_718_767,
+  '200 ms late, a full stand-in keeps the traces of a dead leader until the failover': 599_953_101,
+  'capped inbound, its demotion ends although its return does not': 1_327_718_634,
+  'capped both ways, its demotion ends although its stand-ins are not filled': 2_028_553_567,
+  'capped inbound, with few slots': 2_028_553_194,
+  'flapping quickly, slow again while its slots are on their way back': 2_028_553_254,
+  'late and demoted by hand, a graceful stop lets the hand-over end': 599_952_858,
+  '200 ms late, a graceful stop lets the hand-over end': 2_028_553_306,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [
