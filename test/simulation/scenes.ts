@@ -36,6 +36,7 @@ import {
   QUORUM_WORLDS,
   quorumWorldOf,
   quotaWorldOf,
+  seedWorldOf,
   stopsWith,
   tagWorldOf,
   UNEVEN_WORLDS,
@@ -185,7 +186,7 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
   ...FOUND_WITH_FEATURES.map((seed): [string, Scene] => [`found: seed ${seed}`, () => simulate(worldOf(seed))]),
   [
     'found: a replica explains a cleared key as deleted, though its leader confirmed the miss',
-    () => simulate({ ...worldOf(2_028_553_196), hasDemotions: true }),
+    () => simulate({ ...seedWorldOf(2_028_553_196), hasDemotions: true }),
   ],
   ...FOUND.map((seed): [string, Scene] => [`found: seed ${seed}`, () => simulate(usualWorldOf(seed))]),
   ...[2, 3].flatMap((rf) =>
