@@ -4,7 +4,7 @@ import { EventEmitter } from 'node:events';
 import { Opcode, type ResponseFrame } from '../protocol/index.js';
 import { afterReading } from './base/clock.js';
 import { deprecate } from './base/deprecation.js';
-import type { HengeError } from './base/errors.js';
+import { closedError, type HengeError } from './base/errors.js';
 import type { Key } from './base/key.js';
 import { appNow } from './base/moment.js';
 import { performance, setTimeout, turns } from './base/timers.js';
@@ -315,6 +315,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
    * @throws HengeError INVALID_ARGUMENT
    */
   async health(options: Pick<CallOptions, 'deadlineMs'> = {}): Promise<Health> {
+    if (this.#fleet.isClosing) throw closedError();
     return checkHealth(this.#fleet, deadlineOf(options, this.#settings.deadlineMs, { deadlineMs: true }));
   }
 
@@ -334,6 +335,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
 
   /** Sends a request whose answer is JSON. */
   async #askNode(nodeName: string, draft: Draft): Promise<unknown> {
+    if (this.#fleet.isClosing) throw closedError();
     const answer = (await this.#fleet.issueTo(nodeName, draft)) as ResponseFrame;
     return JSON.parse(answer.value.toString());
   }
@@ -362,7 +364,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
       tags.invalidations.count +
       locks.open +
       channels.carrier.awaited;
-    fleet.refuse();
+    fleet.isClosing = true;
     locks.close();
     const endAt = performance.now() + CLOSE_MS_MAX;
     while (openCalls() > 0 && performance.now() < endAt) {

@@ -11,7 +11,7 @@ import { Limit, ListenKind } from '../../protocol/index.js';
 import { abortError } from '../base/abort.js';
 import { checkOptions, shown } from '../base/arguments.js';
 import { backgroundOf, resultOf } from '../base/background.js';
-import { HengeError, wrongArgument } from '../base/errors.js';
+import { closedError, HengeError, wrongArgument } from '../base/errors.js';
 import { type CallOptions, deadlineOf } from '../calls/options.js';
 import { type Encoded, encodeValue, type ValueSettings } from '../codec/codec.js';
 import type { Fleet } from '../routing/fleet.js';
@@ -47,7 +47,7 @@ export class Channels {
   readonly #topics: Topics;
 
   constructor(
-    private readonly fleet: Pick<Fleet, 'checkOpen'>,
+    private readonly fleet: Pick<Fleet, 'isClosing'>,
     private readonly settings: ValueSettings & Pick<CallOptions, 'waitUntil'> & { readonly publishDeadlineMs: number },
     makeCarrier: (topics: Topics) => Carrier,
   ) {
@@ -71,7 +71,6 @@ export class Channels {
       if (value === undefined) throw wrongArgument('undefined cannot be published; use null');
       const signal = options?.signal;
       if (signal?.aborted) throw abortError(signal);
-      this.fleet.checkOpen();
       const published = this.carrier.publish(name, encodeValue(value, this.settings), deadlineMs);
       return signal === undefined ? published : resultOf(published, signal, backgroundOf(options, this.settings), true);
     } catch (error) {
@@ -86,13 +85,8 @@ export class Channels {
     const kind = isPrefix ? ListenKind.PREFIX : ListenKind.CHANNEL;
     const name = nameOf(namespace, isPrefix ? target.prefix : target, kind);
     const inbox = new Inbox<T>(this.#topics.shared, isPrefix ? undefined : target, Buffer.byteLength(namespace));
-    try {
-      this.fleet.checkOpen();
-    } catch (error) {
-      inbox.end(error as HengeError);
-      return inbox;
-    }
-    if (options.signal?.aborted) inbox.close();
+    if (this.fleet.isClosing) inbox.end(closedError());
+    else if (options.signal?.aborted) inbox.close();
     else this.#topics.add(inbox, kind, name.toString('latin1'), options.signal);
     return inbox;
   }

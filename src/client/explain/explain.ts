@@ -6,7 +6,7 @@
 import { isUtf8 } from 'node:buffer';
 import { slotOf } from '../../ring/index.js';
 import { abortable, abortError } from '../base/abort.js';
-import { HengeError } from '../base/errors.js';
+import { closedError, HengeError } from '../base/errors.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
 import { type CallDefaults, type CallOptions, deadlineOf } from '../calls/options.js';
 import type { Fleet } from '../routing/fleet.js';
@@ -35,7 +35,7 @@ export async function explain({ parts, prefix }: Space, given: Key, options?: Ca
   const deadlineMs = deadlineOf(options, parts.settings.deadlineMs);
   const signal = options?.signal;
   if (signal?.aborted) throw abortError(signal);
-  parts.fleet.checkOpen();
+  if (parts.fleet.isClosing) throw closedError();
   const lanes = LANES.get(parts.fleet) ?? [];
   const earlier = lanes.length < LANES_MAX ? undefined : lanes.shift();
   const explained = Promise.resolve(earlier).then(() => lookUntilSteady(parts.fleet, key, deadlineMs));

@@ -5,7 +5,6 @@ import { wrongArgument } from '../base/errors.js';
 import { Bulk } from '../calls/call.js';
 import type { CallOptions } from '../calls/options.js';
 import type { Sender } from '../requests/sender.js';
-import type { Fleet } from '../routing/fleet.js';
 
 /**
  * Most requests that one getMany, setMany or deleteMany has drafted at a time: enough to fill every node's pipeline.
@@ -62,7 +61,7 @@ export function bulkFor(items: Iterable<unknown>, options?: CallOptions): Bulk |
  * A string is refused: it is iterable too, but nobody means its characters.
  */
 export async function inBatches<I, R>(
-  { fleet, sender }: { readonly fleet: Fleet; readonly sender: Sender },
+  { sender }: { readonly sender: Sender },
   items: Iterable<I>,
   request: (item: I) => Promise<R>,
   bulk: Bulk | undefined,
@@ -73,7 +72,7 @@ export async function inBatches<I, R>(
   let batch: Promise<R>[] = [];
   try {
     for (const item of items) {
-      batch.push(results.length === 0 ? send(item) : fleet.goOn(() => send(item)));
+      batch.push(send(item));
       if (batch.length < MANY_IN_FLIGHT_MAX && !sender.isCrowded) continue;
       results.push(...(await Promise.all(batch)));
       batch = [];

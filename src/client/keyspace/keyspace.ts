@@ -39,6 +39,7 @@ import type {
 import type { Stamp } from '../tags/options.js';
 import type { KeyEvent } from '../watch/watch.js';
 import { inBulk, type ValuesByKey } from './batches.js';
+import { CLOSED } from './closed.js';
 import { Operations, type Parts } from './operations.js';
 import { type Commands, commandChannel, traced, traceSubscribe } from './tracing.js';
 
@@ -61,8 +62,9 @@ export class Keyspace<V = unknown> {
     this.#operations = new Operations(parts, prefix);
   }
 
-  /** Hot path of every call: without subscribers it costs one look at the channel. */
+  /** Hot path of every call: one flag, and one look at the channel. */
   get #calls(): Commands {
+    if (this.#parts.fleet.isClosing) return CLOSED;
     if (!commandChannel.hasSubscribers) return this.#operations;
     this.#traced ??= traced(this.#operations, this.#client);
     return this.#traced;

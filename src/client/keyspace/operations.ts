@@ -283,10 +283,10 @@ export class Operations {
       if (entry === undefined) {
         // Another region may have the key. No item has this version, so a write that came meanwhile stays.
         const isShared = this.#fleet.topology?.sharing?.isLinked === true;
-        if (isShared) await this.#fleet.goOn(() => this.delete(key, { ...rest(), ifVersion: NEVER as Version }));
+        if (isShared) await this.delete(key, { ...rest(), ifVersion: NEVER as Version });
         return undefined;
       }
-      const isTaken = await this.#fleet.goOn(() => this.delete(key, { ...rest(), ifVersion: entry.version }));
+      const isTaken = await this.delete(key, { ...rest(), ifVersion: entry.version });
       // If the key was written meanwhile, the newer value is taken.
       if (isTaken) return entry.value;
     }
@@ -381,7 +381,6 @@ export class Operations {
   getOrSet<T>(key: Key, load: Loader<T>, options: GetOrSetOptions<T> = {}, note?: ReadNote): Promise<T> {
     try {
       checkKey(key);
-      this.#fleet.checkOpen();
       const fullKey = joinKeys(this.#prefix, key);
       const near = isForNear(options) ? this.#near?.fresh(fullKey) : undefined;
       if (near !== undefined && options.tags === undefined) {
@@ -416,7 +415,6 @@ export class Operations {
 
   async *scan(options: ScanOptions = {}): AsyncGenerator<FoundKey | [FoundKey, unknown], void, undefined> {
     const deadlineMs = deadlineOf(options, this.#settings.deadlineMs, SCAN_OPTIONS);
-    this.#fleet.checkOpen();
     const { signal, values = false } = options;
     const prefix = this.#prefixOf(options.prefix);
     // Stale values are listed: getOrSet still returns them, so a loop that deletes keys must find them.
@@ -429,9 +427,7 @@ export class Operations {
     if (this.#parts.sender.waiting > 0) await this.#parts.sender.allSent();
     if (this.#fleet.bulk.count > 0) await this.#fleet.bulk.allSent();
     for await (const keys of scanAll(this.#fleet, walk))
-      yield* values
-        ? pairsOf(keys, await this.#fleet.goOn(() => inBatches(this.#parts, keys, read, bulkFor(keys))))
-        : keys;
+      yield* values ? pairsOf(keys, await inBatches(this.#parts, keys, read, bulkFor(keys))) : keys;
   }
 
   async clear(options: WriteOptions = {}): Promise<number> {
@@ -444,7 +440,6 @@ export class Operations {
   }
 
   async #clear(options: WriteOptions, deadlineMs: number): Promise<number> {
-    this.#fleet.checkOpen();
     this.#fleet.endSharing();
     this.#near?.clear();
     this.#flights.forgetAll(this.#prefix);

@@ -27,7 +27,7 @@ export interface Space {
 
 export function setStream(space: Space, given: Key, source: ByteSource, options: SetOptions): Promise<unknown> {
   const { parts, prefix } = space;
-  const { fleet, settings, large } = parts;
+  const { settings, large } = parts;
   // All arguments are checked before the source is read.
   const written = writeStream(large, source, async () => {
     const key = ownKey(given);
@@ -39,10 +39,9 @@ export function setStream(space: Space, given: Key, source: ByteSource, options:
     if (options.tags !== undefined) rest.tags = parseTags(options.tags);
     if (options.stamp !== undefined) momentOf(options.stamp, prefix);
     if (signal?.aborted) throw abortError(signal);
-    fleet.checkOpen();
     // An invalidation while the source is being read must end the value.
     if (rest.tags !== undefined) rest.stamp ??= await takeStamp(parts, prefix, { deadlineMs, signal });
-    const store = async (value: Encoded): Promise<unknown> => fleet.goOn(() => space.set(key, value, rest));
+    const store = async (value: Encoded): Promise<unknown> => space.set(key, value, rest);
     const isProtected = (draft.flags & RequestFlag.PROTECT) !== 0;
     return { key: joinKeys(prefix, key), deadlineMs, level, isProtected, signal, store };
   });
@@ -55,10 +54,8 @@ export function getStream(space: Space, given: Key, options: GetOptions) {
   const deadlineMs = deadlineOf(options, settings.deadlineMs, GET_OPTIONS);
   const level = readFlags(options.read, settings.readFlags);
   const { signal } = options;
-  fleet.checkOpen();
   const fullKey = joinKeys(space.prefix, key);
-  const find = (isAgain: boolean) =>
-    fleet.goOn(() => space.get(key, isAgain ? { ...options, uncounted: true } : options));
+  const find = (isAgain: boolean) => space.get(key, isAgain ? { ...options, uncounted: true } : options);
   const broken = (): void => {
     if (!options.uncounted) fleet.report(fullKey, Purpose.WAS_BROKEN, { level });
   };

@@ -29,8 +29,6 @@ export interface Target {
   readonly topology?: Topology | undefined;
   issue(draft: Draft): Promise<unknown>;
   known(deadlineMs: number): Promise<void>;
-  checkOpen(): void;
-  goOn<T>(step: () => T): T;
 }
 
 /** The call that requests are made for. */
@@ -144,7 +142,7 @@ export class Chunks {
   }
 
   async send<T = boolean>(draft: Draft): Promise<T> {
-    return this.fleet.goOn(() => this.fleet.issue(draft)) as Promise<T>;
+    return this.fleet.issue(draft) as Promise<T>;
   }
 
   /** Fetches no value that cannot be a head. */

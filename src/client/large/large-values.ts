@@ -166,7 +166,7 @@ export class LargeValues implements Issuer {
     if (upload !== undefined) return { answer: await this.#commit(jobOf(draft), upload, draft) };
     const limit = this.#mayBeLarge(draft) ? await this.valueBytesMax(draft.deadlineMs) : undefined;
     if (limit === undefined || (draft.value as Buffer).length <= limit) {
-      return { answer: this.fleet.goOn(() => this.#pass(draft)) };
+      return { answer: this.#pass(draft) };
     }
     return { answer: await this.#split(draft, Math.min(limit, CHUNK_BYTES_MAX)) };
   }
@@ -203,7 +203,6 @@ export class LargeValues implements Issuer {
   }
 
   #delete(draft: Draft): Promise<unknown> {
-    this.fleet.checkOpen();
     const job = jobOf(draft);
     // The read travels just ahead of the delete. If it fails, the chunks are left to expiry and eviction.
     const head = this.chunks.present(job).then(

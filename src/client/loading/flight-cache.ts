@@ -84,7 +84,7 @@ export class FlightCache {
   lease(key: Key, flag: number, deadlineMs?: number): Promise<Lease> {
     const flags = RequestFlag.LEASE | RequestFlag.NO_VALUE | RequestFlag.WANT_META | flag;
     const draft = this.requests.read(key, flags, AnswerKind.LEASE, { deadlineMs, read: 'primary' });
-    return this.parts.fleet.goOn(() => this.requests.send(draft, undefined));
+    return this.requests.send(draft, undefined);
   }
 
   /** Stores a value that getOrSet loaded. After `freshUntil` it is stale, but still kept. */
@@ -97,7 +97,7 @@ export class FlightCache {
   ): Promise<unknown> {
     try {
       const draft = this.#draftStore(key, value, freshUntil, options, tagging);
-      return this.parts.fleet.goOn(() => this.requests.send(draft, options));
+      return this.requests.send(draft, options);
     } catch (error) {
       return Promise.reject(error);
     }

@@ -67,9 +67,7 @@ export class FlightReads {
 
   /** A later read of an open call, from the leader. */
   again<T>({ key, scope, deadlineMs, tags }: Task<T>, markers: TagRead[] | undefined): Read {
-    return this.parts.fleet.goOn(() =>
-      this.cache.read(key, { read: 'primary', deadlineMs, tags, uncounted: true }, scope, markers),
-    );
+    return this.cache.read(key, { read: 'primary', deadlineMs, tags, uncounted: true }, scope, markers);
   }
 
   /** A write is being sent, and later calls must read after it. */

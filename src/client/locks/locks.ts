@@ -100,7 +100,6 @@ export class Locks {
   }
 
   async holder(name: string): Promise<LockHolder | undefined> {
-    this.fleet.checkOpen();
     const key = lockKeyOf(name);
     const [led, waiting] = await Promise.all([this.#store.read(key), this.#queueOf(key).count()]);
     // A stand-in does not know of a lock whose copies are away.

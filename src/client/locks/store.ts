@@ -37,7 +37,6 @@ export class LockStore {
   readonly #draft = new Draft();
   /** When leaders were found to be too old, by name. A connection through an entry does not show their features. */
   readonly #oldNodes = new Map<string | undefined, number>();
-  readonly #issueDraft = (): Promise<unknown> => this.fleet.issue(this.#draft);
 
   constructor(
     readonly fleet: Fleet,
@@ -138,7 +137,7 @@ export class LockStore {
   /** Sends the draft. A client that is being closed still releases its locks. */
   #issue<T>(): Promise<T> {
     try {
-      return this.fleet.goOn(this.#issueDraft) as Promise<T>;
+      return this.fleet.issue(this.#draft) as Promise<T>;
     } catch (error) {
       return Promise.reject(error);
     }

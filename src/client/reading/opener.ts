@@ -132,7 +132,6 @@ export class Opener implements Decoder {
   /** Begins to read the markers of the tags that the key's value had when the caller last read it. */
   withKnown(reading: Opening, scope: string, { value, version, tags: given = [] }: Known): Opening {
     const tags = parseTags(given);
-    this.fleet.checkOpen();
     return { ...reading, known: { value, version, scope, tags, reads: this.#readsOf({ scope, tags }, reading) } };
   }
 
@@ -196,7 +195,7 @@ export class Opener implements Decoder {
     // This read must not be older than the response that led to it.
     draft.mayHedge = false;
     draft.deadlineMs = msLeft(this.fleet, deadlineAt);
-    return this.fleet.goOn(() => this.fleet.issue(draft)) as Promise<Found | Lease>;
+    return this.fleet.issue(draft) as Promise<Found | Lease>;
   }
 
   #readsOf({ scope, tags }: Pick<Tagging, 'scope' | 'tags'>, reading: Opening): TagRead[] {

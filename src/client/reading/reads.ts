@@ -133,7 +133,6 @@ export class Reads {
     const onUnusable = onUnusableOf(options);
     if (options?.tags === undefined) return { key, flags, answer, purpose, deadlineAt, isNear, mayBeStale, onUnusable };
     const tags = parseTags(options.tags);
-    fleet.checkOpen();
     const reads = client.ask(scope, tags, askingOf({ flags, deadlineAt, isNear }), markers);
     return { key, flags, answer, purpose, deadlineAt, isNear, mayBeStale, onUnusable, given: { scope, tags, reads } };
   }

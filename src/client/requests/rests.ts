@@ -28,8 +28,6 @@ export class Rests {
   /** The one whose item is being drafted. */
   #drafting: Rest | undefined;
 
-  constructor(private readonly goOn: <T>(step: () => T) => T) {}
-
   get isEmpty(): boolean {
     return this.#all.length === 0;
   }
@@ -41,7 +39,7 @@ export class Rests {
 
   /** Drafts and sends those writes, which changes any draft that is reused. */
   take(key: Key): void {
-    for (const rest of this.#earlier()) this.goOn(() => rest.take(idOf(key)));
+    for (const rest of this.#earlier()) rest.take(idOf(key));
   }
 
   /** Resolves when the calls that may have keys with this prefix have drafted all their writes. */

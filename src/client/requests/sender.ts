@@ -53,13 +53,13 @@ export class Sender {
   waiting = 0;
   /** The bulk call whose requests are being drafted. */
   bulk: Bulk | undefined = undefined;
-  readonly rests = new Rests((step) => this.fleet.goOn(step));
+  readonly rests = new Rests();
   /** Bytes of requests that take steps or wait behind others. The encoder and the pipelines bound all other bytes. */
   #waitingBytes = 0;
   readonly #order = new KeyOrder();
 
   constructor(
-    private readonly fleet: Pick<Fleet, 'checkOpen' | 'goOn' | 'isCrowded' | 'now' | 'msLeft'>,
+    private readonly fleet: Pick<Fleet, 'isCrowded' | 'now' | 'msLeft'>,
     private readonly encoder: Encoder | undefined,
     private readonly issuer: Issuer,
     private readonly unsentBytesMax: number,
@@ -110,7 +110,7 @@ export class Sender {
     const { deadlineMs } = draft;
     const whole = async (waitedMs: number): Promise<Sent> => {
       const usedMs = deadlineMs - this.#msLeft(deadlineMs, waitedMs);
-      return { answer: await this.fleet.goOn(() => run(usedMs)) };
+      return { answer: await run(usedMs) };
     };
     return this.#enqueue(draft.key, bytes, { ...turn, prepared: turn.prepare?.(), run: whole }) as Promise<T>;
   }
@@ -130,7 +130,6 @@ export class Sender {
 
   /** The bytes that count against the limit while the request waits. */
   #admit(draft: Draft): number {
-    this.fleet.checkOpen();
     if (!this.#order.has(draft.key) && !this.issuer.takesSteps(draft)) return 0;
     if (this.#waitingBytes <= WAITING_FACTOR * this.unsentBytesMax || !isWrite(draft.opcode)) return heldBytesOf(draft);
     const what = `${this.#waitingBytes} bytes of large values, and of writes behind them, wait; nothing was sent`;
@@ -138,13 +137,11 @@ export class Sender {
   }
 
   #hold(draft: Draft, { bytes, prepared, signal }: Hold): Promise<unknown> {
-    const { fleet, issuer } = this;
+    const { issuer } = this;
     const run = (waitedMs: number): Sent | Promise<Sent> => {
       if (signal?.aborted) throw abortError(signal);
       draft.deadlineMs = this.#msLeft(draft.deadlineMs, waitedMs);
-      return fleet.goOn(() =>
-        issuer.takesSteps(draft) ? issuer.issueInSteps(draft) : { answer: issuer.issue(draft) },
-      );
+      return issuer.takesSteps(draft) ? issuer.issueInSteps(draft) : { answer: issuer.issue(draft) };
     };
     return this.#enqueue(draft.key, bytes, { prepared, patienceMs: patienceMsOf(draft), run });
   }

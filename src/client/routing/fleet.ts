@@ -51,6 +51,8 @@ type Begun = (call: Call) => void;
 const OVERTAKER_LOOKS = { firstMs: 1, msMax: 32 };
 
 export class Fleet {
+  /** The public methods refuse new calls. Open ones may send further requests until `close`. */
+  isClosing = false;
   readonly #map: ClusterMap;
   readonly #held: HeldCalls;
   readonly #shared: SharedReads;
@@ -62,9 +64,7 @@ export class Fleet {
   #issued = 0;
   #degraded = 0;
   /** Requests take the slow path even if all nodes are healthy. */
-  #checksAll: boolean;
-  #isRefusing = false;
-  #isLaterStep = false;
+  readonly #checksAll: boolean;
 
   readonly #deadlines: Deadlines;
 
@@ -112,6 +112,7 @@ export class Fleet {
 
   /** Waits for the topology, with an address for the member `name`. @throws HengeError UNREACHABLE, PROTOCOL */
   async known(deadlineMs: number, name?: string): Promise<void> {
+    if (this.#map.isClosed) throw closedError();
     if (!this.#map.isUnreachable(undefined, deadlineMs) && (await this.#map.isKnownWithin(deadlineMs, name))) return;
     if (this.#map.isClosed) throw closedError();
     const cause = this.#map.lastError;
@@ -224,28 +225,6 @@ export class Fleet {
     return this.#map.statedValueBytesMax;
   }
 
-  /** New calls fail with CLOSED from now on. Open ones go on. */
-  refuse(): void {
-    this.#isRefusing = true;
-    this.#checksAll = true;
-  }
-
-  /** @throws HengeError CLOSED when the client is closed, or is being closed */
-  checkOpen(): void {
-    if (this.#isRefusing && !this.#isLaterStep) throw closedError();
-  }
-
-  /** Runs a later step of an open call: a client that is being closed accepts the requests that it issues at once. */
-  goOn<T>(step: () => T): T {
-    const wasLaterStep = this.#isLaterStep;
-    this.#isLaterStep = true;
-    try {
-      return step();
-    } finally {
-      this.#isLaterStep = wasLaterStep;
-    }
-  }
-
   /**
    * Sends a request to the node that is right for it. A read joins an equal one that is not sent yet.
    *
@@ -291,7 +270,6 @@ export class Fleet {
 
   /** Sends a request to one node. @throws HengeError */
   async issueTo(nodeName: string, draft: Draft): Promise<unknown> {
-    this.checkOpen();
     const deadlineAt = this.now + draft.deadlineMs;
     const isKnown = this.#map.linkNamed(nodeName) !== undefined;
     await this.known(draft.deadlineMs, nodeName);
@@ -311,7 +289,7 @@ export class Fleet {
   }
 
   #issueInBulk(draft: Draft, bulk: Bulk): Promise<unknown> {
-    if (this.#isRefusing && !this.#isLaterStep) return rejectLater(closedError());
+    if (this.#map.isClosed) return rejectLater(closedError());
     const slot = slotOf(draft.key);
     const queue = this.#bulk;
     const flow = queue.flowOf(bulk, draft.key, this.#map.leaderOf(slot));
@@ -344,11 +322,11 @@ export class Fleet {
   }
 
   /**
-   * Sends a request when something is wrong somewhere, reads are hedged, or the client is being closed. `begun` gets
+   * Sends a request when something is wrong somewhere, reads are hedged, or the client is closed. `begun` gets
    * the call, if one is made.
    */
   #issueChecked(draft: Draft, slot = slotOf(draft.key), begun?: Begun): Promise<unknown> {
-    if (this.#isRefusing && !this.#isLaterStep) return rejectLater(closedError());
+    if (this.#map.isClosed) return rejectLater(closedError());
     const level = readLevel(draft);
     const isOrdinaryRead = level === ReadFlag.PRIMARY || level === ReadFlag.NEAREST;
     const link = level === ReadFlag.NEAREST ? this.#map.nearestTo(slot) : this.#map.leaderOf(slot);

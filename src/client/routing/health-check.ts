@@ -24,7 +24,6 @@ interface NodeStats {
 export async function checkHealth(fleet: Fleet, deadlineMs: number): Promise<Health> {
   const deadlineAt = fleet.now + deadlineMs;
   try {
-    fleet.checkOpen();
     await fleet.known(deadlineMs);
   } catch (error) {
     return { ok: false, problems: [(error as Error).message] };

@@ -43,9 +43,7 @@ async function passSent(fleet: Fleet, nodes: readonly string[], deadlineMs: numb
     (node) => fleet.linkNamed(node)?.pipeline.inFlight && !isDoubtful(fleet, node) && !isIdle(node),
   );
   // If a node does not answer, the first step finds that out.
-  await Promise.allSettled(
-    awaited.map((node) => fleet.goOn(() => fleet.issueTo(node, rawDraft(Opcode.NOOP, deadlineMs)))),
-  );
+  await Promise.allSettled(awaited.map((node) => fleet.issueTo(node, rawDraft(Opcode.NOOP, deadlineMs))));
 }
 
 function endOf(calls: readonly Call[], deadlineMs: number): Promise<void> {

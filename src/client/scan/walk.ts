@@ -137,7 +137,7 @@ export async function askForStep(
   draft.key = prefix;
   draft.extrasView.setBigUint64(CURSOR_AT, cursor, true);
   fill(draft);
-  const answer = (await fleet.goOn(() => fleet.issueTo(node, draft))) as ResponseFrame | undefined;
+  const answer = (await fleet.issueTo(node, draft)) as ResponseFrame | undefined;
   if (answer === undefined) throw new HengeError('PROTOCOL', `node '${node}' gave no answer to a step of a walk`);
   return answer;
 }

@@ -36,7 +36,6 @@ export async function invalidateTags(parts: TagParts, scope: string, given: unkn
   const isLocal = localFlag(Opcode.DELETE, options.local) !== 0;
   const { signal } = options;
   if (signal?.aborted) throw abortError(signal);
-  fleet.checkOpen();
   if (tags.length === 0) return;
   const done = parts.tags.invalidate({ scope, tags, staleMs, isLocal }, deadlineAt);
   const background = backgroundOf(options, parts.settings);
@@ -52,7 +51,6 @@ export async function takeStamp(
   const deadlineAt = fleet.now + deadlineOf(options, settings.deadlineMs, STAMP_OPTIONS);
   const signal = options?.signal;
   if (signal?.aborted) throw abortError(signal);
-  fleet.checkOpen();
   const now =
     options?.create === false ? tags.clock.peek(scope, deadlineAt) : tags.momentFor(scope, undefined, deadlineAt);
   const moment = await (signal === undefined ? now : abortable(now, signal));

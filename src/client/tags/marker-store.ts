@@ -106,7 +106,7 @@ export class MarkerStore {
   #issue<T>(draft: Draft, deadlineAt: number): Promise<T> {
     try {
       draft.deadlineMs = msLeft(this.fleet, deadlineAt);
-      return this.fleet.goOn(() => this.fleet.issue(draft)) as Promise<T>;
+      return this.fleet.issue(draft) as Promise<T>;
     } catch (error) {
       return Promise.reject(error);
     }

@@ -29,7 +29,6 @@ export function setTagged(
   const { fleet, settings } = parts;
   const tags = [...new Set(parseTags(options.tags === undefined ? [] : options.tags))];
   const given = options.stamp === undefined ? undefined : momentOf(options.stamp, scope);
-  fleet.checkOpen();
   const envelope = { scopeBytes: Buffer.byteLength(scope), moment: NEVER, tags, encoding: plain.encoding };
   const bytes = withEnvelope(envelope, plain.value as Uint8Array);
   plain.value = undefined;

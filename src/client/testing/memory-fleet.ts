@@ -169,7 +169,6 @@ export class MemoryFleet extends Fleet {
   /** @throws HengeError if the client is closed, or the test wants a failure */
   check(isWrite: boolean, request?: Draft): void {
     if (this.#isClosed) throw closedError();
-    this.checkOpen();
     if (this.#failure === undefined) return;
     const error = failureOf(this.#failure, isWrite);
     throw request === undefined ? error : requestError(error, request, { memberName: NAME, address: ADDRESS });
