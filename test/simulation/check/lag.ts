@@ -6,7 +6,7 @@ import { type Facts, hasFailover, mayBeEvicted } from './facts.js';
 import { byKey, type Complaint, describeOperation, type Operation, type Read, type Write } from './history.js';
 
 /** The number of docs/concepts/guarantees.md, and not the code's own constant. */
-const LAG_MS_MAX = 2_000;
+export const LAG_MS_MAX = 2_000;
 
 export function checkLag(operations: readonly Operation[], facts: Facts): Complaint[] {
   return [...byKey(operations).values()].flatMap((list) => {

@@ -1,0 +1,69 @@
+import { expect, test } from 'vitest';
+import { factsWith } from './facts.js';
+import { checkOrder } from './order.js';
+import type { Action, Item, OrderedCall, Result } from './order-model.js';
+
+type Given = Partial<OrderedCall> & Pick<OrderedCall, 'method' | 'actions'>;
+
+const call = (action: Action, result?: Result): Given => ({
+  method: action.kind,
+  actions: [{ key: 'k', action }],
+  results: [result],
+});
+const set = (value: string, form?: Partial<Item>): Given => call({ kind: 'set', item: { value, ttl: 1, ...form } });
+const get = (value?: string): Given => call({ kind: 'get' }, value);
+const increment = (result?: number): Given => call({ kind: 'increment', delta: 1, ttl: 1 }, result);
+
+/** A call begins every 10 ms, and takes 1 ms unless it says otherwise. */
+function complaintsOf(...calls: Given[]): string[] {
+  const usual = { level: 'quorum', deadlineMs: 1_000, outcome: 'ok' } as const;
+  const timed = calls.map((one, at) => ({ ...usual, number: at, beganMs: 10 * at, endedMs: 10 * at + 1, ...one }));
+  return checkOrder(timed, factsWith()).complaints;
+}
+
+test('writes that overlap must not swap, and the complaint shows them', () => {
+  const writes = [{ ...set('a'), endedMs: 15 }, set('b')];
+  expect(complaintsOf(...writes, get('b'))).toEqual([]);
+  expect(complaintsOf(...writes, get('a'))[0]).toMatch(/gave a, not b\n.*0.000-15.000 set/);
+  expect(complaintsOf({ ...increment(2), endedMs: 15 }, increment(1))).toHaveLength(1);
+});
+
+test('a write in doubt takes effect later or never, and once at most', () => {
+  const doubt = { ...increment(), outcome: 'unknown' } as const;
+  expect(complaintsOf(doubt, increment(1), increment(2))).toEqual([]);
+  expect(complaintsOf(doubt, increment(1), increment(3))).toEqual([]);
+  expect(complaintsOf(doubt, increment(2), increment(4))).toHaveLength(1);
+  expect(complaintsOf({ ...increment(2), endedMs: 15 }, doubt)).toHaveLength(1);
+});
+
+test('any other failed write has no effect', () => {
+  expect(complaintsOf({ ...set('a'), outcome: 'failed' }, get('a'))).toHaveLength(1);
+});
+
+test('a read may see a write that was made before it ended', () => {
+  expect(complaintsOf({ ...get('a'), endedMs: 15 }, set('a'))).toEqual([]);
+  expect(complaintsOf(get('a'), set('a'))).toHaveLength(1);
+});
+
+test('a read may miss a value that is being replaced only if that is large or tagged', () => {
+  const miss = { ...get(), endedMs: 25 };
+  expect(complaintsOf(set('a', { isLarge: true }), miss, set('b'))).toEqual([]);
+  expect(complaintsOf(set('a'), miss, set('b'))).toHaveLength(1);
+});
+
+test('a read waits for an upload for half its deadline', () => {
+  const upload = { ...set('a', { isLarge: true }), endedMs: 900 };
+  expect(complaintsOf(upload, { ...get(), endedMs: 511 })).toEqual([]);
+  expect(complaintsOf(upload, { ...get(), endedMs: 400 })).toHaveLength(1);
+});
+
+test('a hedged read may lack an acknowledged write, but must not overtake one', () => {
+  const hedged = { ...get(), level: 'nearest' } as const;
+  expect(complaintsOf(set('a'), hedged)).toEqual([]);
+  expect(complaintsOf({ ...set('a'), endedMs: 15 }, hedged)).toHaveLength(1);
+});
+
+test('a bulk call counts the keys that exist at its turn', () => {
+  expect(complaintsOf(set('a'), { ...call({ kind: 'delete' }), results: 1 })).toEqual([]);
+  expect(complaintsOf(set('a'), { ...call({ kind: 'delete' }), results: 0 })).toHaveLength(1);
+});
