@@ -6,17 +6,19 @@ import type { NativeWorker } from '../../../src/store/index.js';
 import type { Machine, WorldOptions } from './parts.js';
 
 const VALUE_BYTES_MAX = 65_536;
+/** The largest value that an arena takes. */
+export const STORED_BYTES_MAX = 1_024;
 const LEVELS = { one: 0, quorum: 1, all: 2 } as const;
 const NOTHING = Buffer.alloc(0);
 
 /** What the answers to clients need to know of a daemon. */
-export const bootOf = ({ identity }: Machine, topology: TopologyView): WorkerBoot =>
+export const bootOf = ({ identity, world }: Machine, topology: TopologyView): WorkerBoot =>
   ({
     self: identity,
     cluster: 'sim',
     topology,
     health: HEALTHY,
-    config: { maxValue: VALUE_BYTES_MAX },
+    config: { maxValue: world.options.statesValueLimit ? STORED_BYTES_MAX : VALUE_BYTES_MAX },
   }) as unknown as WorkerBoot;
 
 /** Undefined: the nodes of this world have no Redis port. */

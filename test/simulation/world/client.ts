@@ -1,6 +1,6 @@
 /** The real client on the virtual network. Only its sockets, its clock and its timers are replaced. */
 import { AnswerKind, copyOfDraft, type Draft } from '../../../src/client/calls/call.js';
-import { Henge, HengeError } from '../../../src/client/index.js';
+import { type ConnectOptions, Henge, HengeError } from '../../../src/client/index.js';
 import { type LockEnvironment, realEnvironment } from '../../../src/client/locks/environment.js';
 import { LOCK_MARK } from '../../../src/client/locks/store.js';
 import type { ClientSettings } from '../../../src/client/options.js';
@@ -46,6 +46,8 @@ export class SimClient {
     random: Random,
     private readonly deadlineMs: number,
     addresses: readonly string[] = world.view.members.map(({ address }) => address),
+    /** A client with options of its own sends its requests unchanged, without SimFleet. */
+    own?: ConnectOptions,
   ) {
     const { schedule, network, mutations } = world;
     const application = new Application(schedule);
@@ -57,13 +59,12 @@ export class SimClient {
     });
     const clock = (): number => Math.floor(schedule.nowMs);
     const makeFleet = (settings: ClientSettings, events: FleetEvents): Fleet => {
-      this.#fleet = new SimFleet({ world, random, client: this }, { ...settings, dial }, events, clock, () =>
-        random.next(),
-      );
+      const parts: ConstructorParameters<typeof Fleet> = [{ ...settings, dial }, events, clock, () => random.next()];
+      this.#fleet = own ? new Fleet(...parts) : new SimFleet({ world, random, client: this }, ...parts);
       return this.#fleet;
     };
     const seeds = forward === undefined ? [...addresses] : [BALANCER];
-    const options = { seeds, name, deadlineMs: mutations.has('noDeadline') ? NO_DEADLINE_MS : deadlineMs };
+    const options = { ...own, seeds, name, deadlineMs: mutations.has('noDeadline') ? NO_DEADLINE_MS : deadlineMs };
     this.application = application;
     world.applications.push(application);
     this.#henge = application.run(() => new Henge({ ...options, ...(forward === 'always' && { forward }) }, makeFleet));

@@ -7,6 +7,7 @@ import type { BaseMember, ClusterReport, LagLimit, TopologyView } from '../../..
 import { OWN_OFFER } from '../../../src/protocol/index.js';
 import { loadAddon, type NativeArena, type NativeWorker, SlotState } from '../../../src/store/index.js';
 import { statesOf } from '../../support/slot-words.js';
+import { STORED_BYTES_MAX } from './boot.js';
 import { ControlProcess } from './control-process.js';
 import { forgetMissed, type InstallOptions } from './mutations.js';
 import type { Machine, SimWorld } from './parts.js';
@@ -392,7 +393,7 @@ export class SimNode implements Machine {
     this.#setMs = { wall: 0, mono: 0 };
     const arena = addon.create({
       bytes: this.world.options.memoryBytes,
-      valueBytesMax: 1_024,
+      valueBytesMax: STORED_BYTES_MAX,
       nodeName: this.name,
       nodeNumber: this.member.number,
       geometry: { ...GEOMETRY, ...this.world.options.geometry },

@@ -55,6 +55,8 @@ export interface WorldOptions {
   readonly hasScripts?: boolean;
   /** Applications publish and subscribe (channel-workload.ts). The nodes have a Redis port for them. */
   readonly hasChannels?: boolean;
+  /** Nodes tell clients the small limit of their arenas, so that a few kilobytes are a large value. */
+  readonly statesValueLimit?: boolean;
   /** The nodes may protect so many bytes. */
   readonly protectedBytes?: number;
   /** The world is one region of several (regions/). Its nodes may protect so many bytes. */
