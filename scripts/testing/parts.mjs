@@ -67,7 +67,12 @@ export const TIERS = {
     typescript: { files: QUICK_FILES, programs: ['servers', 'django'] },
     native: { scripts: [native('none', QUICK_NATIVE)] },
     // These seeds follow those of the release tests.
-    seeds: simulations('--start 431 --seeds 10', '--regions --start 69 --seeds 2', '--restarts --seeds 24'),
+    seeds: simulations(
+      '--start 431 --seeds 10',
+      '--regions --start 69 --seeds 2',
+      '--restarts --seeds 24',
+      '--order --start 12 --seeds 7',
+    ),
   },
   core: {
     'last-release': {

@@ -7,6 +7,7 @@ import { availableParallelism } from 'node:os';
 import { parseCommandLine, refuse } from '../../bench/command-line.js';
 import { Excuses } from '../support/excuses.js';
 import { canPlant } from './bugs.js';
+import { ORDER_STATES } from './order/run.js';
 import { runAll } from './pool.js';
 import { ENUMERATED } from './restarts/orders.js';
 import { RETURN_STATES } from './returns/run.js';
@@ -24,6 +25,8 @@ npm run simulate -- --regions ...           seeds with several regions; prints h
 npm run simulate -- --restarts ...          orders of stops and starts; the seeds 1 to ${ENUMERATED} enumerate them
 npm run simulate -- --returns ...           only seeds in which nodes return: given up, or with the newest writes
 npm run simulate -- --slow ...              only seeds with slow or demoted nodes
+npm run simulate -- --order ...             only seeds whose clients do not await their calls
+npm run simulate -- --awaited ...           the seeds of --order with each call awaited, to test their checker
 npm run simulate -- --forwarding ...        only seeds with forwarding and Redis clients: every fifth
 npm run simulate -- --scenes [PART]         the scenes (scenes.ts), all or those with PART in their names
 npm run simulate -- --mutants [NAME,...]    the planted bugs, all or those named, and what catches each
@@ -131,11 +134,15 @@ const { values, positionals } = parseCommandLine(USAGE, {
   restarts: { type: 'boolean', default: false },
   returns: { type: 'boolean', default: false },
   slow: { type: 'boolean', default: false },
+  order: { type: 'boolean', default: false },
+  awaited: { type: 'boolean', default: false },
   forwarding: { type: 'boolean', default: false },
   mutants: { type: 'boolean', default: false },
   jobs: { type: 'string', default: String(availableParallelism()) },
 });
-const kind = (['regions', 'tags', 'restarts', 'returns', 'slow'] as const).find((name) => values[name]) ?? 'usual';
+const kind =
+  (['regions', 'tags', 'restarts', 'returns', 'slow', 'awaited', 'order'] as const).find((name) => values[name]) ??
+  'usual';
 process.exitCode = (await main()) ? 0 : 1;
 
 async function main(): Promise<boolean> {
@@ -175,6 +182,8 @@ async function main(): Promise<boolean> {
       restarts: RESTART_STATES,
       returns: RETURN_STATES,
       slow: SLOW_STATES,
+      order: ORDER_STATES,
+      awaited: ORDER_STATES,
     }[kind];
     const missing = states.filter((state) => !reached.has(state)).map((state) => `no seed reached the state: ${state}`);
     const lacks = [...missing, ...(await differencesOf(hashes, jobs))];

@@ -9,6 +9,7 @@
  *   the machine never returns. Without other faults the promises must hold, and the change must end.
  * - `quorum`: whole replica sets fail, leaders die with unconfirmed writes, and items expire during a failover.
  * - `returns`: nodes return after they were given up, or with the newest writes (returns/plots.ts).
+ * - `order`: clients do not await their calls, in each story of order/stories.ts; and the same with awaited calls.
  * - `slow`: a node is slow, alone and with a second fault in each phase (slow/scenes.ts).
  * - `demotions`: an operator demotes members, in the worlds of `world`.
  * - `tags`: the applications use tags, in the worlds of `--tags`.
@@ -18,6 +19,8 @@
  * - `found`: seeds that found bugs which no other test shows.
  */
 
+import { orderPlotOf, STORY_NAMES } from './order/plots.js';
+import { simulateOrder } from './order/run.js';
 import { REDIS_FAILOVER_SEEDS, simulateRedisFailover } from './redis-failover.js';
 import { simulateRestarts } from './restarts/run.js';
 import { returnsPlotOf, STORIES } from './returns/plots.js';
@@ -159,6 +162,12 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
   ...upTo(RETURN_ROUNDS * STORIES.length)
     .map(returnsPlotOf)
     .map((plot): [string, Scene] => [`returns: ${plot.name}, seed ${plot.seed}`, () => simulateReturns(plot)]),
+  ...upTo(STORY_NAMES.length)
+    .flatMap((seed) => [orderPlotOf(seed), orderPlotOf(seed, { isAwaited: true })])
+    .map((plot): [string, Scene] => [
+      `order: ${plot.name}${plot.isAwaited ? ', awaited' : ''}`,
+      () => simulateOrder(plot),
+    ]),
   ...upTo(QUOTA_SEEDS).map((seed): [string, Scene] => [`quotas: seed ${seed}`, () => simulate(quotaWorldOf(seed))]),
   ...upTo(TAG_SEEDS).map((seed): [string, Scene] => [`tags: seed ${seed}`, () => simulate(tagWorldOf(seed))]),
   ...Object.entries(WORLDS).map(([name, world], at): [string, Scene] => [

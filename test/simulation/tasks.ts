@@ -7,6 +7,8 @@ import { readFileSync } from 'node:fs';
 import type { ExcuseCounts } from '../support/excuses.js';
 import { firstProblem } from './bugs.js';
 import type { TagCounts } from './check/tag-faults.js';
+import { orderPlotOf } from './order/plots.js';
+import { simulateOrder } from './order/run.js';
 import { simulateRegions } from './regions/run.js';
 import { regionsWorldOf } from './regions/worlds.js';
 import { simulateRestarts } from './restarts/run.js';
@@ -18,12 +20,12 @@ import { plotOf } from './slow/plots.js';
 import { simulateSlow } from './slow/run.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
 import { Random } from './world/random.js';
-import { isReturnSeed, isSlowSeed, perhapsWithTwoNodes, seedWorldOf, tagWorldOf } from './worlds.js';
+import { isOrderSeed, isReturnSeed, isSlowSeed, perhapsWithTwoNodes, seedWorldOf, tagWorldOf } from './worlds.js';
 
 export interface SeedTask {
   readonly seed: number;
   readonly notes: number;
-  readonly kind: 'usual' | 'tags' | 'regions' | 'restarts' | 'returns' | 'slow';
+  readonly kind: 'usual' | 'tags' | 'regions' | 'restarts' | 'returns' | 'slow' | 'order' | 'awaited';
 }
 
 export type Task = SeedTask | { readonly scene: string } | { readonly mutation: Mutation };
@@ -61,6 +63,8 @@ export function run(task: Task): Promise<Verdict> {
 function simulateSeed(seed: number, kind: SeedTask['kind']): Promise<RunResult> {
   if (kind === 'restarts') return simulateRestarts(seed);
   if (kind === 'returns' || (kind === 'usual' && isReturnSeed(seed))) return simulateReturns(returnsPlotOf(seed));
+  if (kind === 'order' || (kind === 'usual' && isOrderSeed(seed))) return simulateOrder(orderPlotOf(seed));
+  if (kind === 'awaited') return simulateOrder(orderPlotOf(seed, { isAwaited: true }));
   if (kind === 'regions') return simulateRegions(regionsWorldOf(seed));
   if (kind === 'slow' || (kind === 'usual' && isSlowSeed(seed))) {
     const isUsual = new Random(seed ^ 0xde30).chance(DEMOTIONS_SHARE);

@@ -281,6 +281,17 @@ const RETURN_SEEDS = 41;
 export const isReturnSeed = (seed: number): boolean =>
   seed >= FIRST_QUOTA_SEED && seed % RETURN_SEEDS < 5 && seed % FORWARDING_SEEDS !== 0;
 
+/** Of so many seeds from FIRST_QUOTA_SEED on, nine are those of `--order`, unless they have another subject. */
+const ORDER_SEEDS = 47;
+
+export const isOrderSeed = (seed: number): boolean =>
+  seed >= FIRST_QUOTA_SEED &&
+  seed % ORDER_SEEDS < 9 &&
+  seed % FORWARDING_SEEDS !== 0 &&
+  seed % QUOTA_SEEDS !== 0 &&
+  !isReturnSeed(seed) &&
+  !isSlowSeed(seed);
+
 /** Of so many seeds from FIRST_QUOTA_SEED on, four have two nodes, unless their worlds need a certain size. */
 const PAIR_SEEDS = 43;
 
