@@ -19,7 +19,7 @@ const LAYERS = [
 
 /** The folders of src/client, from the ground up. Its own files, such as henge.ts, stand between the last two. */
 const CLIENT_FOLDERS = [
-  ...['base', 'codec', 'calls', 'connection', 'routing', 'requests'],
+  ...['base', 'codec', 'calls', 'connection', 'routing', 'order', 'requests'],
   ...['compression', 'hot-keys', 'near', 'tags', 'large', 'reading', 'writing', 'loading', 'scan', 'watch', 'locks'],
   ...['channels', 'explain'],
   ...['keyspace', 'telemetry', 'testing'],

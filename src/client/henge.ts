@@ -23,10 +23,9 @@ import { Flights } from './loading/flight.js';
 import { type LockCounts, Locks } from './locks/locks.js';
 import { Near, type NearCounts } from './near/near.js';
 import { type ClientSettings, type ConnectOptions, optionsOf, settingsOf } from './options.js';
+import { KeyQueues } from './order/key-queues.js';
 import { ReadCounts } from './reading/counts.js';
 import { Opener } from './reading/opener.js';
-import { Replays } from './reading/replays.js';
-import { Sender } from './requests/sender.js';
 import { Fleet, type FleetEvents } from './routing/fleet.js';
 import { checkHealth, type Health } from './routing/health-check.js';
 import type { Topology } from './routing/router.js';
@@ -135,15 +134,12 @@ function assemble(
   });
   const large = new LargeValues(fleet, settings.large);
   const compressor = compression && new Compressor(compression, unsentBytesMax);
-  const near = settings.near && new Near(settings.near, appNow, classes);
+  const near = settings.near && new Near(settings.near, appNow, classes, (key) => queues.isBeingWritten(key));
   if (near !== undefined) fleet.watches.add(near);
   const tags = new Tags(fleet, near, (...values) => emit('unconfirmed', ...values));
   const counts = new ReadCounts(fleet);
-  const replays: Replays = new Replays((key, ended) => sender.holdUntil(key, ended));
-  const opener = new Opener(fleet, tags, large, classes, counts, replays);
-  const writes = new Writes({ fleet, large, opener, replays });
-  const sender = new Sender(fleet, compressor, writes, unsentBytesMax);
-  const stepSender = new Sender(fleet, compressor, writes, unsentBytesMax);
+  const opener = new Opener(fleet, tags, large, classes, counts);
+  const queues: KeyQueues = new KeyQueues(fleet, compressor, new Writes({ fleet, large, opener }), unsentBytesMax);
   const locks = new Locks(fleet, settings);
   const cluster = { fleet, settings, random: fleet.random };
   const channels: Channels = new Channels(
@@ -151,13 +147,13 @@ function assemble(
     settings,
     makeCarrier ?? ((topics) => networkCarrier(cluster, topics)),
   );
-  const parts = { settings, channels, fleet, large, sender, stepSender, near, tags, opener, counts, locks };
+  const parts = { settings, channels, fleet, large, queues, near, tags, opener, counts, locks };
   const flights = new Flights(parts, {
     unstored: (key, error) => emit('unstored', key, error),
     refreshFailed: (key, error) => emit('refreshFailed', key, error),
     loaderEnded,
   });
-  return { ...parts, flights, overwrites: writes.overwrites };
+  return { ...parts, flights };
 }
 
 /** A client of one cluster. Use one for each process. */
@@ -355,10 +351,10 @@ export class Henge extends Keyspace implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
-    const { fleet, sender, large, flights, tags, locks, channels } = this.#parts;
+    const { fleet, queues, large, flights, tags, locks, channels } = this.#parts;
     const openCalls = (): number =>
       fleet.awaited +
-      sender.waiting +
+      queues.open +
       large.waiting +
       flights.count +
       tags.invalidations.count +

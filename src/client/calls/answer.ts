@@ -208,6 +208,7 @@ export function answerWith(call: Call, answer: Parameters<typeof responseFrame>[
 
 /** Completes a call with the answer in bytes [at, end). Each of its callers gets a value of its own. Hot path. */
 export function complete(call: Call, bytes: Buffer, at: number, end: number): void {
+  call.responseEncoding = bytes[at + ENCODING_AT] as number;
   try {
     call.succeed(readAnswer(call, bytes, at, end, call.deadlineAt), end - at);
   } catch (error) {
@@ -216,7 +217,7 @@ export function complete(call: Call, bytes: Buffer, at: number, end: number): vo
   if (call.sharers === undefined) return;
   for (const sharer of call.sharers.splice(0)) {
     try {
-      sharer.resolve(readAnswer(call, bytes, at, end, sharer.deadlineAt));
+      sharer.resolve(readAnswer(call, bytes, at, end, sharer.deadlineAt ?? call.deadlineAt));
     } catch (error) {
       sharer.reject(asError(error));
     }
@@ -336,7 +337,7 @@ export const epochOf = ({ extras }: ResponseFrame): number =>
   extras.length >= META_BYTES + 4 ? extras.readUInt32LE(META_BYTES) : 0;
 
 /** @throws HengeError UNSAFE_INTEGER */
-function safeNumber(result: bigint): number {
+export function safeNumber(result: bigint): number {
   const number = Number(result);
   if (Number.isSafeInteger(number)) return number;
   const message = `the counter is now ${result}, beyond safe integers: increment by a bigint to work with it`;

@@ -109,6 +109,8 @@ export class Bulk {
   bytes = 0;
   /** The queue's state for each node. */
   flows: readonly object[] = [];
+  /** The last request that had to wait for the window. */
+  paced: CallObserver | undefined = undefined;
 
   constructor(readonly renewsDeadlines: boolean) {}
 }
@@ -118,6 +120,26 @@ export interface CallObserver {
   call: Call;
   /** `responseBytes` is 0 if the call has failed. */
   ended(responseBytes: number): void;
+  /** The request waits for its bulk call's window, or has done so. */
+  readonly wasPaced: boolean;
+  /** Sends the request now, if it waits for the window. */
+  expedite(): void;
+  /** Whether the draft's deadline would follow the same progress. */
+  isPacedLike(draft: Draft): boolean;
+}
+
+/** A write's place in the queue of its key (order/started-writes.ts). */
+export interface CallTracker {
+  /** Later writes wait for it that could run without the key's absent copies. */
+  readonly isInTheWay: boolean;
+  attach(call: Call): void;
+  /** The request has left its pipeline without a result. */
+  returned(): void;
+  /** Calls `send` as soon as the write cannot swap with another one; never, if a later one supersedes it. */
+  resend(send: () => void): void;
+  /** Returns the caller's result. */
+  succeeded(value: unknown): unknown;
+  failed(error: Error): void;
 }
 
 /** Content of a request. A draft is reused: it is filled and written to a frame within one synchronous call. */
@@ -139,14 +161,31 @@ export class Draft {
   /** False: the call fails at once if it needs a value whose copies are away. */
   mayAwaitCopies = true;
   bulk: Bulk | undefined = undefined;
-  readonly extras = Buffer.alloc(EXTRAS_BYTES_MAX);
+  /** It needs no place in its key's queue: it is a step of a call that has one, or upkeep that any later write voids. */
+  isUnordered = false;
+  tracker: CallTracker | undefined = undefined;
+  /** From the pool: a small buffer of its own would have to leave the heap for the view. */
+  readonly extras = Buffer.allocUnsafe(EXTRAS_BYTES_MAX).fill(0);
   readonly extrasView = new DataView(this.extras.buffer, this.extras.byteOffset, EXTRAS_BYTES_MAX);
 }
 
 /** A draft that shares no memory with the caller or with later requests. */
-export function copyOfDraft({ extras, extrasView: _, key, value, ...fields }: Draft): Draft {
-  const copy = Object.assign(new Draft(), fields);
-  copy.extras.set(extras);
+export function copyOfDraft(draft: Draft): Draft {
+  const { key, value } = draft;
+  const copy = new Draft();
+  copy.opcode = draft.opcode;
+  copy.flags = draft.flags;
+  copy.answer = draft.answer;
+  copy.deadlineMs = draft.deadlineMs;
+  copy.extrasBytes = draft.extrasBytes;
+  copy.encoding = draft.encoding;
+  copy.decoder = draft.decoder;
+  copy.sequel = draft.sequel;
+  copy.mayHedge = draft.mayHedge;
+  copy.mayAwaitCopies = draft.mayAwaitCopies;
+  copy.bulk = draft.bulk;
+  copy.isUnordered = draft.isUnordered;
+  if (draft.extrasBytes > 0) copy.extras.set(draft.extras);
   copy.key = typeof key === 'string' ? key : Buffer.from(key);
   copy.value = typeof value === 'object' ? Buffer.from(value) : value;
   return copy;
@@ -186,7 +225,8 @@ export type Reject = (error: Error) => void;
 export interface Sharer {
   readonly resolve: Resolve;
   readonly reject: Reject;
-  readonly deadlineAt: number;
+  /** Undefined: that of the request, which a bulk call's progress renews. */
+  readonly deadlineAt: number | undefined;
 }
 
 /** A pipeline, as its calls see it. */
@@ -217,8 +257,10 @@ export class Call {
   /** Emptied when the call is settled. */
   sharers: Sharer[] | undefined = undefined;
   observer: CallObserver | undefined = undefined;
+  tracker: CallTracker | undefined;
+  responseEncoding = 0;
   /** Other copies were asked, and may answer the call. */
-  private hasParts = false;
+  hasParts = false;
   /** Callers beyond those that the frame stands for, until a pipeline reports them. */
   private unreported = 0;
   readonly answer: AnswerKind;
@@ -228,7 +270,8 @@ export class Call {
   readonly mayAwaitCopies: boolean;
 
   constructor(
-    request: Pick<Draft, 'answer' | 'opcode' | 'decoder'> & Partial<Pick<Draft, 'sequel' | 'mayAwaitCopies'>>,
+    request: Pick<Draft, 'answer' | 'opcode' | 'decoder'> &
+      Partial<Pick<Draft, 'sequel' | 'mayAwaitCopies' | 'tracker'>>,
     /** Milliseconds on the client's clock. */
     public deadlineAt: number,
     public chunk: Chunk,
@@ -240,6 +283,8 @@ export class Call {
     this.decoder = request.decoder;
     this.sequel = request.sequel;
     this.mayAwaitCopies = request.mayAwaitCopies !== false;
+    this.tracker = request.tracker;
+    this.tracker?.attach(this);
   }
 
   /**
@@ -249,7 +294,9 @@ export class Call {
   succeed(value: unknown, responseBytes: number): void {
     this.isSettled = true;
     this.observer?.ended(responseBytes);
-    this.resolve(value);
+    // The tracker may give the call another caller.
+    const result = this.tracker === undefined ? value : this.tracker.succeeded(value);
+    this.resolve(result);
   }
 
   /** The caller gets its result no earlier than `released` resolves. */
@@ -258,17 +305,17 @@ export class Call {
     this.resolve = (value) => resolve(Promise.all([value, released]).then(([result]) => result));
   }
 
-  /** Runs the listener just before the caller gets its result or its error. */
-  onEnd(listener: (hasSucceeded: boolean) => void): void {
-    const { resolve, reject } = this;
-    this.resolve = (value) => {
-      listener(true);
-      resolve(value);
-    };
-    this.reject = (error) => {
-      listener(false);
-      reject(error);
-    };
+  /** For two equal requests. */
+  swapCallers(other: Call): void {
+    const callerOf = ({ resolve, reject, deadlineAt, tracker }: Call) => ({ resolve, reject, deadlineAt, tracker });
+    const own = callerOf(this);
+    Object.assign(this, callerOf(other));
+    Object.assign(other, own);
+  }
+
+  /** Whether the response is to the call's first request, on this pipeline. */
+  wasAnsweredBy(pipeline: Carrier | undefined): boolean {
+    return this.pipeline === pipeline && this.attempts === 0 && !this.hasParts;
   }
 
   fail(reason: Error): void {
@@ -276,6 +323,7 @@ export class Call {
     const error = this.isPart ? reason : this.explain(reason);
     this.isSettled = true;
     this.observer?.ended(0);
+    this.tracker?.failed(error);
     this.reject(error);
     if (this.sharers !== undefined) for (const sharer of this.sharers.splice(0)) sharer.reject(error);
   }
@@ -308,18 +356,18 @@ export class Call {
     this.sharers ??= [];
     this.countCaller();
     const { resolve, reject, deadlineAt } = this;
-    const isLatest = sharer.deadlineAt > deadlineAt;
-    this.sharers.push(isLatest ? { resolve, reject, deadlineAt } : sharer);
-    if (isLatest) {
+    if (sharer.deadlineAt === undefined || sharer.deadlineAt <= deadlineAt) this.sharers.push(sharer);
+    else {
+      this.sharers.push({ resolve, reject, deadlineAt });
       const deadlineMs = Math.min(sharer.deadlineAt - this.sentAt, 0xffff);
       this.chunk.view.setUint16(this.start + DEADLINE_AT, deadlineMs, true);
-      ({ resolve: this.resolve, reject: this.reject, deadlineAt: this.deadlineAt } = sharer);
+      Object.assign(this, sharer);
     }
     return this.sharers;
   }
 
   /** Makes the node count this unsent read once more. The frame's count wraps, and a report carries the rest. */
-  countCaller(): void {
+  private countCaller(): void {
     if (this.purpose !== Purpose.APP && this.purpose !== Purpose.APP_STALE) return;
     const byte = this.chunk.view.getUint8(this.start + PURPOSE_AT) + (1 << Purpose.COUNT_SHIFT);
     this.chunk.view.setUint8(this.start + PURPOSE_AT, byte);
@@ -421,6 +469,7 @@ export class Call {
     heir.start = this.start;
     heir.bytes = this.bytes;
     heir.detach();
+    this.hasParts = true;
     this.isSettled = true;
     return heir;
   }

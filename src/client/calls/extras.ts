@@ -12,9 +12,9 @@ import { type CreateOptions, type IncrementOptions, parseProtect, parseVersion, 
 export const TTL_AT = 0;
 const TWO_TO_32 = 2 ** 32;
 /** Offsets in the extras of INCREMENT. */
-const DELTA_AT = 0;
-const INITIAL_AT = 8;
-const CREATED_TTL_AT = 16;
+export const DELTA_AT = 0;
+export const INITIAL_AT = 8;
+export const CREATED_TTL_AT = 16;
 
 export function putTtl(draft: Draft, at: number, ttlMs: number): void {
   putSafeInteger(draft, at, ttlMs);

@@ -1,9 +1,8 @@
 /**
- * Requests that wait to be sent again, in one queue per slot. While a slot has a queue, later requests for the slot
- * join it, so that none overtakes another. The queue is sent in order when all pauses and fetches that it waits for are
- * over. Requests already on their way are not called back (connection/overtakers.ts). Reads skip a queue that waits for
- * a leader which is not ready, because other copies can answer them. A read that no copy could answer waits in a queue
- * of its own, and blocks no other request. So does a call that waits for the absent copies of its key.
+ * Requests that pause before they are sent again. A refusal pauses its whole slot, so that new requests do not run into
+ * it too, until all delays and fetches for the slot are over. Reads skip the pause for a leader that is not ready, because
+ * other copies can answer them. A read that no copy could answer pauses alone, and so does a call that waits for the
+ * absent copies of its key. The order of calls is not kept here, but in order/.
  */
 
 import { Status } from '../../protocol/index.js';
@@ -17,8 +16,6 @@ const HELD_MAX = 65_536;
 
 interface Queue {
   readonly calls: Call[];
-  /** So many of the first calls were refused. They were called before those that only joined the queue. */
-  refused: number;
   /** Status with which its newest call was refused. */
   status: number;
   /** Number of pauses and fetches that the queue still waits for. */
@@ -39,10 +36,6 @@ export class HeldCalls {
     private readonly errorFor: (call: Call, status: number) => HengeError,
   ) {}
 
-  get calls(): Call[] {
-    return [...this.#queues.values()].flatMap(({ calls }) => calls);
-  }
-
   /** Whether a new request for the slot must join its queue. */
   blocks(slot: Slot, isOrdinaryRead: boolean): boolean {
     const queue = this.#queues.get(slot);
@@ -51,9 +44,8 @@ export class HeldCalls {
 
   add(call: Call, status: number, reason: Promise<unknown>): void {
     const id = status === Status.NOT_READY && (call.isOrdinaryRead || call.awaitsCopies) ? call : slotOf(call.key);
-    const queue = this.#queues.get(id) ?? { calls: [], refused: 0, status, reasons: 0 };
-    if (!this.#insert(queue, call, queue.refused)) return;
-    queue.refused++;
+    const queue = this.#queues.get(id) ?? { calls: [], status, reasons: 0 };
+    if (!this.#insert(queue, call)) return;
     this.#queues.set(id, queue);
     queue.status = status;
     queue.reasons++;
@@ -63,7 +55,7 @@ export class HeldCalls {
   /** Adds a new call to its slot's queue. Only for slots for which `blocks` is true. */
   queue(call: Call): void {
     const queue = this.#queues.get(slotOf(call.key));
-    if (queue !== undefined) this.#insert(queue, call, queue.calls.length);
+    if (queue !== undefined) this.#insert(queue, call);
   }
 
   expire(deadlines: Pick<Deadlines, 'isOverdue'>): void {
@@ -80,12 +72,12 @@ export class HeldCalls {
     this.count = 0;
   }
 
-  #insert(queue: Queue, call: Call, at: number): boolean {
+  #insert(queue: Queue, call: Call): boolean {
     if (this.count >= HELD_MAX) {
       call.fail(new HengeError('QUEUE_FULL', `over ${HELD_MAX} requests are waiting to be sent again`));
       return false;
     }
-    queue.calls.splice(at, 0, call);
+    queue.calls.push(call);
     this.count++;
     return true;
   }

@@ -7,10 +7,11 @@
  * The table is not a Map, because nearly all reads are distinct: entries are places in arrays, and are dropped
  * together when the newest one is sent.
  *
- * The request has the latest deadline of its callers. Callers with an earlier one leave when it passes.
+ * The request has the latest deadline of its callers. Callers with an earlier one leave when it passes. A
+ * request that waits for the window of a bulk call is shared only with callers that would wait in the same way.
  */
 
-import { isWrite, Opcode, REQUEST_HEADER_BYTES, RequestFlag } from '../../protocol/index.js';
+import { isWrite, Opcode, REQUEST_HEADER_BYTES } from '../../protocol/index.js';
 import type { Deadlines } from '../base/deadlines.js';
 import { AnswerKind, type Call, type Chunk, type Draft, type Reject, type Resolve, type Sharer } from './call.js';
 
@@ -31,8 +32,8 @@ export class SharedReads {
   /** Hash of the request that `join` saw last, and whether it may be shared. */
   #hash = 0;
   #isShareable = false;
-  /** The newest read that asks for a lease. getOrSet shares those itself. */
-  #leased: Call | undefined;
+  /** The entry that serves that request. */
+  #last = 0;
   /** Requests whose callers have different deadlines, by their lists of sharers. */
   readonly #uneven = new Map<Sharer[], Call>();
 
@@ -44,13 +45,14 @@ export class SharedReads {
 
   /**
    * Adds the caller to an unsent request that equals the draft, whose frame was just written at the chunk's end.
-   * Undefined if there is none. Must see every request of a key, since writes end the sharing. Reads that ask for a
-   * fill lease are never shared: only one caller may get the lease.
+   * Undefined if there is none. Must see every request of a key, since writes end the sharing. Callers that share a
+   * fill lease get the same token, and so share their load too. The upkeep of a lease is not shared.
    *
    * Hot path: the key's hash and a look at its bucket, without allocation.
    */
   join(draft: Draft, chunk: Chunk): Promise<unknown> | undefined {
-    this.#isShareable = draft.opcode === Opcode.GET && (draft.flags & RequestFlag.LEASE) === 0;
+    this.#isShareable = draft.opcode === Opcode.GET && draft.answer !== AnswerKind.LEASE;
+    this.#last = 0;
     this.#dropSent();
     if (!this.#isShareable) {
       if (this.#count > 0 && isWrite(draft.opcode)) this.#heads[bucketOf(keyHashOf(chunk))] = 0;
@@ -62,34 +64,31 @@ export class SharedReads {
       if (this.#hashes[entry] !== hash) continue;
       const call = this.#calls[entry] as Call;
       if (!call.isUnsent || call.answer !== draft.answer || !call.equalsRead(chunk, chunk.end)) continue;
-      return (call.sharers?.length ?? 0) < SHARERS_MAX ? this.#share(call, draft.deadlineMs) : undefined;
+      const isPaced = call.observer?.wasPaced === true;
+      if ((isPaced && !call.observer?.isPacedLike(draft)) || (call.sharers?.length ?? 0) >= SHARERS_MAX) continue;
+      this.#last = entry;
+      if (!isPaced) return this.#share(call, draft.deadlineMs);
+      return new Promise((resolve, reject) => call.share({ resolve, reject, deadlineAt: undefined }));
     }
     return undefined;
   }
 
-  /** Takes the call that was made of the draft that `join` saw last. Hot path: four stores. */
+  /** Takes the call that was made of the draft that `join` saw last. Hot path: five stores. */
   add(call: Call): void {
-    if (!this.#isShareable) {
-      if (call.answer !== AnswerKind.LEASE && call.opcode === Opcode.GET) this.#leased = call;
-      return;
-    }
+    if (!this.#isShareable) return;
     if (this.#count === ENTRIES_MAX) this.reset();
     const entry = ++this.#count;
     const bucket = bucketOf(this.#hash);
+    this.#last = entry;
     this.#calls[entry] = call;
     this.#hashes[entry] = this.#hash;
     this.#next[entry] = this.#heads[bucket] as number;
     this.#heads[bucket] = entry;
   }
 
-  takeLeased(): Call | undefined {
-    const call = this.#leased;
-    this.#leased = undefined;
-    return call;
-  }
-
-  get newest(): Call | undefined {
-    return this.#calls[this.#count];
+  /** The call that serves the read which was just issued. */
+  get last(): Call | undefined {
+    return this.#calls[this.#last];
   }
 
   #share(call: Call, deadlineMs: number): Promise<unknown> {
@@ -103,6 +102,7 @@ export class SharedReads {
 
   /** Later reads share no request with earlier ones. */
   reset(): void {
+    if (this.#count === 0) return;
     for (let entry = this.#count; entry > 0; entry--) {
       this.#heads[bucketOf(this.#hashes[entry] as number)] = 0;
     }
@@ -113,12 +113,11 @@ export class SharedReads {
 
   /** Fails the callers whose deadlines have passed, and lets go of finished calls with their values. */
   sweep(): void {
-    this.#leased = undefined;
     this.#dropSent();
     for (const [sharers, call] of this.#uneven) {
       let kept = 0;
       for (const sharer of sharers) {
-        if (!(call.pipeline ?? this.deadlines).isOverdue(sharer.deadlineAt)) sharers[kept++] = sharer;
+        if (!(call.pipeline ?? this.deadlines).isOverdue(sharer.deadlineAt ?? Infinity)) sharers[kept++] = sharer;
         else sharer.reject(call.explain(this.errorFor(call)));
       }
       sharers.length = kept;

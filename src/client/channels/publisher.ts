@@ -12,11 +12,11 @@ import { Opcode, RESPONSE_HEADER_BYTES, readResponse, requestFrame, Status } fro
 import { afterReading, rejectLater } from '../base/clock.js';
 import { Deadlines, SILENT_MS_MIN } from '../base/deadlines.js';
 import { closedError, HengeError } from '../base/errors.js';
+import { Fifo } from '../base/fifo.js';
 import { performance, turns } from '../base/timers.js';
 import { fullError, unreachableError, unsentError } from '../calls/answer.js';
 import type { Encoded } from '../codec/codec.js';
 import { type Cluster, Dialer } from './dialer.js';
-import { Fifo } from './fifo.js';
 import { ID_AT, type Line, STATUS_AT } from './line.js';
 import { refusalOf, tooLargeError } from './refusals.js';
 

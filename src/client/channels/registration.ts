@@ -1,8 +1,8 @@
 /** Tells the node of one line which topics the client wants, a window of requests at a time. */
 
 import { Hint, Opcode, type ResponseFrame, requestFrame, Status } from '../../protocol/index.js';
+import { Fifo } from '../base/fifo.js';
 import { turns } from '../base/timers.js';
-import { Fifo } from './fifo.js';
 import type { Line } from './line.js';
 import type { Topic } from './topics.js';
 

@@ -1,8 +1,8 @@
 /** A subscription as an async iterator. Its events wait in a bounded queue until the caller reads them. */
 
 import { HengeError, wrongArgument } from '../base/errors.js';
+import { Fifo } from '../base/fifo.js';
 import { clearInterval, setInterval } from '../base/timers.js';
-import { Fifo } from './fifo.js';
 
 /**
  * A message, or a `gap`: messages may be missing before it. A gap has an `error` if it stands for one message that

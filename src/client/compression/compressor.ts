@@ -10,7 +10,8 @@ import {
   compressInPool,
   isTooLarge,
 } from '../codec/compression.js';
-import { type Encoder, heldBytesOf } from '../requests/sender.js';
+import type { Encoder } from '../order/key-queues.js';
+import { heldBytesOf } from '../order/waiter.js';
 
 export class Compressor implements Encoder {
   #bytesInPool = 0;

@@ -36,7 +36,6 @@ import type { FrameSink, ValueSink } from './frame-reader.js';
 import { roomFor, writeDeadline, writeFrame } from './frame-writer.js';
 import { Vitals } from './health.js';
 import type { ConnectionSettings } from './options.js';
-import { Overtakers } from './overtakers.js';
 import { PendingCalls } from './pending.js';
 import { REPORT_ID, ReadReports } from './read-reports.js';
 
@@ -84,7 +83,6 @@ export class Pipeline implements FrameSink {
   lostBy: HengeError | undefined;
 
   readonly #pending: PendingCalls;
-  readonly #overtakers: Overtakers;
   readonly #reports = new ReadReports();
   readonly #refusals = new Refusals();
   readonly #fullErrors: Record<string, HengeError> = {};
@@ -125,7 +123,6 @@ export class Pipeline implements FrameSink {
     this.vitals = new Vitals(deadlines);
     this.#flushedAt = deadlines.now();
     this.#pending = new PendingCalls(limits.inFlightMax);
-    this.#overtakers = new Overtakers(this.#pending);
   }
 
   get inFlight(): number {
@@ -403,16 +400,10 @@ export class Pipeline implements FrameSink {
     };
   }
 
-  /** See Overtakers.watch. */
-  watchOvertaker(refused: Call): (() => boolean) | undefined {
-    return this.#overtakers.watch(refused, this.#sequence);
-  }
-
   /** Fails the calls whose deadline has passed. The indexes of sent calls stay taken while an answer may still come. */
   expire(): void {
     const { polledAt, isBehind } = this.deadlines;
     let isBatchThinner = false;
-    this.#overtakers.forget();
     for (const call of this.#pending.calls) {
       if (call === undefined || call.isSettled || call.deadlineAt > polledAt) continue;
       if (!this.isOverdue(call.deadlineAt, call.isPostponed)) continue;

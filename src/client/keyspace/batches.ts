@@ -4,7 +4,8 @@ import { shown } from '../base/arguments.js';
 import { wrongArgument } from '../base/errors.js';
 import { Bulk } from '../calls/call.js';
 import type { CallOptions } from '../calls/options.js';
-import type { Sender } from '../requests/sender.js';
+import type { Listed } from '../order/bulk-list.js';
+import type { KeyQueues } from '../order/key-queues.js';
 
 /**
  * Most requests that one getMany, setMany or deleteMany has drafted at a time: enough to fill every node's pipeline.
@@ -33,7 +34,7 @@ export function entriesOf<I>(items: Iterable<I> | ValuesByKey): Iterable<I> {
 }
 
 /** The items as they are now. Undefined for an iterator, which makes them as they are asked for. */
-export function listOf<I>(items: Iterable<I>): readonly I[] | undefined {
+function listOf<I>(items: Iterable<I>): readonly I[] | undefined {
   return Array.isArray(items) || items instanceof Map || items instanceof Set ? Array.from<I>(items) : undefined;
 }
 
@@ -61,40 +62,45 @@ export function bulkFor(items: Iterable<unknown>, options?: CallOptions): Bulk |
  * A string is refused: it is iterable too, but nobody means its characters.
  */
 export async function inBatches<I, R>(
-  { sender }: { readonly sender: Sender },
+  queues: KeyQueues,
   items: Iterable<I>,
-  request: (item: I) => Promise<R>,
-  bulk: Bulk | undefined,
+  call: Omit<Listed<I, R>, 'items'>,
 ): Promise<R[]> {
   if (typeof items !== 'object' || items === null) throw wrongArgument(`a list is needed, not ${shown(items)}`);
-  const send = bulk === undefined ? request : inBulk(sender, request, bulk);
+  const known = listOf(items);
+  const list = known && queues.list({ ...call, items: known });
+  const send = list === undefined ? inBulk(queues, call.request, call.bulk) : () => list.next();
   const results: R[] = [];
   let batch: Promise<R>[] = [];
   try {
-    for (const item of items) {
+    for (const item of known ?? items) {
       batch.push(send(item));
-      if (batch.length < MANY_IN_FLIGHT_MAX && !sender.isCrowded) continue;
+      if (batch.length < MANY_IN_FLIGHT_MAX && !queues.isCrowded) continue;
       results.push(...(await Promise.all(batch)));
       batch = [];
+      list?.endBatch();
     }
+    if (!list?.isPaced) list?.end();
+    results.push(...(await Promise.all(batch)));
+    return results;
   } catch (error) {
-    // The caller's iterator failed. Without a handler, a failed request of this batch would end the process.
+    // The caller's iterator may have failed. Without a handler, a failed request of this batch would end the process.
     void Promise.allSettled(batch);
     throw error;
+  } finally {
+    list?.end();
   }
-  results.push(...(await Promise.all(batch)));
-  return results;
 }
 
 /** Wraps a function, so that the requests which it makes before it returns belong to one bulk call. */
-export function inBulk<I, R>(sender: Sender, request: (item: I) => R, bulk = new Bulk(true)): (item: I) => R {
+export function inBulk<I, R>(queues: KeyQueues, request: (item: I) => R, bulk = new Bulk(true)): (item: I) => R {
   return (item) => {
-    const outer = sender.bulk;
-    sender.bulk = bulk;
+    const outer = queues.bulk;
+    queues.bulk = bulk;
     try {
       return request(item);
     } finally {
-      sender.bulk = outer;
+      queues.bulk = outer;
     }
   };
 }

@@ -86,7 +86,7 @@ export class Keyspace<V = unknown> {
 
   /** @internal For adapters: the calls that the returned function makes share a window, like those of `getMany`. */
   inBulk<I, R>(call: (item: I) => R): (item: I) => R {
-    return inBulk(this.#parts.sender, call);
+    return inBulk(this.#parts.queues, call);
   }
 
   /** @internal For adapters: corrects the count of hits and misses. `read` is the level of the read. Never fails. */

@@ -14,7 +14,7 @@ import { HengeError, wrongArgument } from '../base/errors.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
 import { parseTtl, type Ttl } from '../base/times.js';
 import type { Entry } from '../calls/answer.js';
-import { AnswerKind, type Draft } from '../calls/call.js';
+import { AnswerKind, type Bulk, type Draft } from '../calls/call.js';
 import {
   hasVersion,
   integerOf,
@@ -52,11 +52,11 @@ import type { GetOrSetOptions, LoadSettings } from '../loading/options.js';
 import type { Locks } from '../locks/locks.js';
 import { fullNameOf, type HeldLock, type Lock, type LockHolder, type LockOptions } from '../locks/options.js';
 import { isForNear, type Near } from '../near/near.js';
+import type { Steps } from '../order/waiter.js';
 import type { ReadNote } from '../reading/counts.js';
 import { WRAPPER_ONLY } from '../reading/opener.js';
 import { Reads } from '../reading/reads.js';
 import { Requests } from '../requests/requests.js';
-import type { Sender } from '../requests/sender.js';
 import type { Fleet } from '../routing/fleet.js';
 import { clearWithChunks, markMsOf } from '../scan/clear.js';
 import { SCAN_OPTIONS, type ScanOptions } from '../scan/options.js';
@@ -68,14 +68,12 @@ import { msLeft } from '../tags/marker-store.js';
 import { isTagged, NEVER, type Stamp } from '../tags/options.js';
 import { setTagged } from '../tags/tagged-set.js';
 import { type KeyEvent, KeyWatch } from '../watch/watch.js';
-import type { Overwrites } from '../writing/overwrites.js';
 import {
   bulkFor,
   countOf,
   entriesOf,
   inBatches,
   laidOver,
-  listOf,
   MANY_IN_FLIGHT_MAX,
   pairOf,
   type ValuesByKey,
@@ -86,11 +84,8 @@ export interface Parts extends LoadParts {
   readonly settings: LoadSettings & { readonly compression: Compression | undefined };
   readonly large: LargeValues;
   readonly flights: Flights;
-  readonly overwrites: Overwrites;
   readonly locks: Locks;
   readonly channels: Channels;
-  /** For the requests of a call that has its key's turn at `sender`, which holds all other requests for the key. */
-  readonly stepSender: Sender;
 }
 
 /** An option of `touch` for the adapter of Next.js: an item that is invalidated or stale counts too. */
@@ -109,21 +104,20 @@ export class Operations {
   #encoding = 0;
   #encoded: Draft['value'];
 
-  constructor(parts: Parts, prefix: string) {
+  constructor(parts: Parts, prefix: string, areSteps = false) {
     this.#parts = parts;
     this.#fleet = parts.fleet;
     this.#settings = parts.settings;
     this.#flights = parts.flights;
     this.#prefix = prefix;
     this.#near = parts.near;
-    // The reads of a call that has its key's turn decide on a write, so they need the leader.
-    this.#requests = new Requests(parts, parts.flights, prefix, parts.sender !== parts.stepSender);
+    this.#requests = new Requests(parts, parts.flights, prefix, areSteps);
     this.#reads = new Reads(parts, this.#requests, prefix);
   }
 
-  /** The same operations, for the steps of a call that has its key's turn. */
+  /** The same operations, for the steps of a call that runs alone on its key. */
   get #steps(): Operations {
-    this.#madeSteps ??= new Operations({ ...this.#parts, sender: this.#parts.stepSender }, this.#prefix);
+    this.#madeSteps ??= new Operations(this.#parts, this.#prefix, true);
     return this.#madeSteps;
   }
 
@@ -160,17 +154,27 @@ export class Operations {
   }
 
   getMany<T = unknown>(keys: Iterable<Key>, options?: GetOptions, note?: ReadNote): Promise<(T | undefined)[]> {
-    const read = (key: Key): Promise<T | undefined> => this.get<T>(key, options, note);
+    const request = (key: Key): Promise<T | undefined> => this.get<T>(key, options, note);
     const bulk = bulkFor(keys, options);
     if (bulk === undefined || !Array.isArray(keys) || typeof keys[0] !== 'string')
-      return inBatches(this.#parts, keys, read, bulk);
+      return this.#readMany(keys, request, bulk);
     const sizes = this.#fleet.bulk.sizesOf(this.#prefix + keys[0]);
     const beganAt = this.#fleet.now;
     const isLight = sizes.isLight(keys.length, Math.min(keys.length, MANY_IN_FLIGHT_MAX), beganAt);
-    if (isLight) return inBatches(this.#parts, keys, read, undefined);
-    return inBatches(this.#parts, keys, read, bulk).finally(() =>
+    if (isLight) return this.#readMany(keys, request, undefined);
+    return this.#readMany(keys, request, bulk).finally(() =>
       sizes.noteRead(bulk.answered, bulk.bytes, beganAt, this.#fleet.now),
     );
+  }
+
+  #readMany<T>(keys: Iterable<Key>, request: (key: Key) => Promise<T>, bulk: Bulk | undefined): Promise<T[]> {
+    return inBatches(this.#parts.queues, keys, {
+      prefix: this.#prefix,
+      isWrite: false,
+      bulk,
+      keyOf: (key) => key,
+      request,
+    });
   }
 
   async has(key: Key, options?: GetOptions): Promise<boolean> {
@@ -192,7 +196,7 @@ export class Operations {
   }
 
   /** Stores what was encoded last. */
-  #set(key: Key, options: SetOptions | undefined): Promise<unknown> {
+  #set(key: Key, options: SetOptions | undefined, steps?: Steps): Promise<unknown> {
     const draft = this.#requests.write(Opcode.SET, key, options, SET_OPTIONS);
     draft.answer = AnswerKind.DONE;
     draft.extrasBytes = 8;
@@ -201,27 +205,31 @@ export class Operations {
     if ((draft.flags & RequestFlag.IF_VERSION) !== 0) draft.extras[IF_UNWRAPPED_AT] = 1;
     draft.encoding = this.#encoding;
     draft.value = this.#encoded;
-    return isTagged(options) ? this.#setTagged(draft, options as SetOptions) : this.#requests.send(draft, options);
-  }
-
-  #setTagged(draft: Draft, options: SetOptions): Promise<unknown> {
-    const steps = (): Requests => this.#steps.#requests;
-    return setTagged({ parts: this.#parts, requests: this.#requests, steps, scope: this.#prefix }, draft, options);
+    if (!isTagged(options)) return this.#requests.send(draft, options, steps);
+    return setTagged(
+      { parts: this.#parts, requests: this.#requests, scope: this.#prefix },
+      draft,
+      options as SetOptions,
+      steps,
+    );
   }
 
   async setStream(key: Key, source: ByteSource, options: SetOptions = {}): Promise<unknown> {
-    return setStream(this.#space(), key, source, options);
+    const write = (steps?: Steps): Promise<unknown> => setStream(this.#space(steps), key, source, options);
+    // A wrong key is refused there, where the source is also closed.
+    const isKey = typeof key === 'string' || key instanceof Uint8Array;
+    return isKey ? this.#parts.queues.stream(joinKeys(this.#prefix, key), write) : write();
   }
 
   async getStream(key: Key, options: GetOptions = {}): Promise<ReadableStream<Uint8Array> | undefined> {
     return getStream(this.#space(), key, options);
   }
 
-  #space(): Space {
+  #space(steps?: Steps): Space {
     const set: Space['set'] = (key, { encoding, bytes }, options) => {
       this.#encoding = encoding;
       this.#encoded = bytes;
-      return this.#set(key, options);
+      return this.#set(key, options, steps);
     };
     const get: Space['get'] = (key, options) => this.#reads.open(key, 0, AnswerKind.ENCODED, options);
     return { parts: this.#parts, prefix: this.#prefix, get, set };
@@ -247,26 +255,19 @@ export class Operations {
   ): Promise<R[]> {
     const background = backgroundOf(options, this.#settings);
     const write = background === undefined ? writeOne : (item: I) => background.add(writeOne(item));
-    const bulk = bulkFor(items, options);
-    const list = listOf(items);
-    const results =
-      list === undefined
-        ? inBatches(this.#parts, items, write, bulk)
-        : this.#parts.sender.rests.keep({ items: list, prefix: this.#prefix, keyOf, write }, (writeInTurn) =>
-            inBatches(this.#parts, list, writeInTurn, bulk),
-          );
+    const call = { prefix: this.#prefix, isWrite: true, bulk: bulkFor(items, options), keyOf, request: write };
+    const results = inBatches(this.#parts.queues, items, call);
     return background === undefined ? results : background.after(results);
   }
 
   async take<T = unknown>(key: Key, options: WriteOptions = {}): Promise<T | undefined> {
     const draft = this.#requests.write(Opcode.DELETE, key, options);
-    const { deadlineMs } = draft;
+    draft.answer = AnswerKind.VALUE;
     // The caller may reuse its buffer.
     const own = typeof key === 'string' ? key : Buffer.from(key);
     // A miss ends the call without a write, so the read needs the copies of its level.
     const read = (draft.flags & RequestFlag.LEVEL_MASK) === 0 ? 'primary' : 'quorum';
-    const run = (waitedMs: number) => this.#steps.#take<T>(own, options, read, Math.max(1, deadlineMs - waitedMs));
-    return this.#requests.inTurn(draft, options, { group: 'take', patienceMs: Math.ceil(deadlineMs / 2), run });
+    return this.#requests.runAlone(draft, options, (msLeft) => this.#steps.#take<T>(own, options, read, msLeft));
   }
 
   async #take<T>(
@@ -319,6 +320,8 @@ export class Operations {
       draft.extrasBytes = 8;
       putTtl(draft, TTL_AT, ttlMs);
       if (condition !== undefined) putVersion(draft, condition.version);
+      // A session's renewal that waits for a failover must hold up no read.
+      draft.isUnordered ||= condition !== undefined;
       if (condition?.mustBeProtected) draft.flags |= RequestFlag.IF_PROTECTED;
       if (options === undefined || !(OF_ITEM in options)) return this.#requests.send(draft, options);
       draft.answer = AnswerKind.STORED;
@@ -394,6 +397,9 @@ export class Operations {
   }
 
   async invalidateTags(tags: string | readonly string[], options: InvalidateOptions = {}): Promise<void> {
+    // Tagged writes that wait for a clear have no stamp yet.
+    const cleared = this.#parts.queues.afterClears(this.#prefix);
+    if (cleared !== undefined) await cleared;
     await invalidateTags(this.#parts, this.#prefix, tags, options);
   }
 
@@ -422,12 +428,9 @@ export class Operations {
       this.#parts.opener.hasValue({ key, flags: 0, deadlineAt: this.#fleet.now + deadlineMs, mayBeStale: true });
     const walk = { prefix, skipped: Buffer.byteLength(this.#prefix), deadlineMs, signal, values, hasValue };
     const read = (key: Key): Promise<unknown> => this.get(key, { deadlineMs, signal, uncounted: true }).catch(skipHash);
-    // A walk comes after the writes that were called before it.
-    if (!this.#parts.sender.rests.isEmpty) await this.#parts.sender.rests.drafted(this.#prefix);
-    if (this.#parts.sender.waiting > 0) await this.#parts.sender.allSent();
-    if (this.#fleet.bulk.count > 0) await this.#fleet.bulk.allSent();
+    await this.#parts.queues.afterEarlier({ opcode: Opcode.SCAN, key: prefix, deadlineMs });
     for await (const keys of scanAll(this.#fleet, walk))
-      yield* values ? pairsOf(keys, await inBatches(this.#parts, keys, read, bulkFor(keys))) : keys;
+      yield* values ? pairsOf(keys, await this.#readMany(keys, read, bulkFor(keys))) : keys;
   }
 
   async clear(options: WriteOptions = {}): Promise<number> {
@@ -440,22 +443,22 @@ export class Operations {
   }
 
   async #clear(options: WriteOptions, deadlineMs: number): Promise<number> {
-    this.#fleet.endSharing();
-    this.#near?.clear();
-    this.#flights.forgetAll(this.#prefix);
+    const prefix = this.#prefix;
     const level = ackFlags(options.ack, this.#settings.ackFlags) | localFlag(Opcode.CLEAR, options.local);
-    if (!this.#parts.sender.rests.isEmpty) await this.#parts.sender.rests.drafted(this.#prefix);
-    if (this.#parts.sender.waiting > 0) await this.#parts.sender.allSent();
-    if (this.#fleet.bulk.count > 0) await this.#fleet.bulk.allSent();
-    this.#parts.overwrites.addClear(this.#prefix);
     const markMs = options.deadlineMs === undefined ? markMsOf(this.#fleet, deadlineMs) : deadlineMs;
-    const clear = { prefix: this.#prefix, deadlineMs, markMs, signal: options.signal, ackFlags: level };
-    try {
-      return await clearWithChunks(this.#fleet, clear);
-    } finally {
+    const forget = (): void => {
       this.#near?.clear();
-      this.#flights.forgetAll(this.#prefix);
-    }
+      this.#flights.forgetAll(prefix);
+    };
+    forget();
+    return this.#parts.queues.clear({ opcode: Opcode.CLEAR, key: prefix, deadlineMs: markMs }, (applied, msLeft) => {
+      const marked = (): void => {
+        forget();
+        applied();
+      };
+      const clear = { prefix, deadlineMs, markMs: msLeft, signal: options.signal, ackFlags: level, marked };
+      return clearWithChunks(this.#fleet, clear).finally(forget);
+    });
   }
 
   watch(prefix?: Key, options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterable<KeyEvent> {

@@ -10,8 +10,6 @@ import type { Key } from '../base/key.js';
 import { LinkedMap } from '../base/linked-map.js';
 import type { Draft } from '../calls/call.js';
 import type { Encoded } from '../codec/codec.js';
-import type { Sent } from '../requests/key-order.js';
-import type { Issuer } from '../requests/sender.js';
 import { Chunks, type Job, type Target } from './chunks.js';
 import { commit } from './commit.js';
 import { readInto } from './download.js';
@@ -28,7 +26,7 @@ const SEEN_MAX = 4_096;
 /** Times that a touch extends the chunks, while other touches keep extending their head. */
 const TOUCHES_MAX = 8;
 
-export class LargeValues implements Issuer {
+export class LargeValues {
   readonly chunks: Chunks;
   /** Calls that have steps to come. */
   waiting = 0;
@@ -48,7 +46,7 @@ export class LargeValues implements Issuer {
   }
 
   /** Hot path: one flag; with large values in use, the sizes of a map and of the value. */
-  takesSteps(draft: Draft): boolean {
+  isUpload(draft: Draft): boolean {
     return this.#isInUse && (this.#offeredIn(draft) !== undefined || this.#mayBeLarge(draft));
   }
 
@@ -56,7 +54,7 @@ export class LargeValues implements Issuer {
     return this.#isInUse ? this.#pass(draft) : this.fleet.issue(draft);
   }
 
-  issueInSteps(draft: Draft): Promise<Sent> {
+  upload(draft: Draft): Promise<unknown> {
     if (typeof draft.value === 'string') draft.value = Buffer.from(draft.value);
     return this.during(this.#run(draft));
   }
@@ -161,14 +159,12 @@ export class LargeValues implements Issuer {
     return bytesMax > limit && (!isText || Buffer.byteLength(value) > limit);
   }
 
-  async #run(draft: Draft): Promise<Sent> {
+  async #run(draft: Draft): Promise<unknown> {
     const upload = this.#offeredIn(draft);
-    if (upload !== undefined) return { answer: await this.#commit(jobOf(draft), upload, draft) };
+    if (upload !== undefined) return this.#commit(jobOf(draft), upload, draft);
     const limit = this.#mayBeLarge(draft) ? await this.valueBytesMax(draft.deadlineMs) : undefined;
-    if (limit === undefined || (draft.value as Buffer).length <= limit) {
-      return { answer: this.#pass(draft) };
-    }
-    return { answer: await this.#split(draft, Math.min(limit, CHUNK_BYTES_MAX)) };
+    if (limit === undefined || (draft.value as Buffer).length <= limit) return this.#pass(draft);
+    return this.#split(draft, Math.min(limit, CHUNK_BYTES_MAX));
   }
 
   async #split(set: Draft, chunkBytes: number): Promise<unknown> {

@@ -21,7 +21,6 @@ import { LoadTags } from '../tags/load-tags.js';
 import type { TagRead } from '../tags/marker-read.js';
 import type { Tags } from '../tags/tags.js';
 import type { FlightCache } from './flight-cache.js';
-import type { FlightReads } from './flight-reads.js';
 import { LoaderContext } from './loader-context.js';
 import { Load } from './nesting.js';
 import type { Loader, LoadSettings } from './options.js';
@@ -61,7 +60,6 @@ export interface LoadEvents {
 /** The parts of a client that all its fills use. */
 export interface FillBase extends LoadEvents {
   readonly cache: FlightCache;
-  readonly reads: FlightReads;
   readonly settings: LoadSettings;
   readonly turns: Turns;
   readonly renewals: Renewals;
@@ -189,7 +187,7 @@ export class Fill<T = unknown> {
   /** Reads the key until it has a value, or until this fill may load it: then the result is undefined. */
   async #awaitLease(): Promise<Outcome | undefined> {
     const { options } = this.task;
-    const { cache, reads, settings, stamps } = this.base;
+    const { cache, settings, stamps } = this.base;
     const staleMsMax = this.start.isRefresh ? 0 : revalidateMsOf(options);
     const beganAt = performance.now();
     for (let readCount = 0; ; readCount++) {
@@ -203,7 +201,7 @@ export class Fill<T = unknown> {
       }
       this.stamp = ++stamps.last;
       this.#read = nextRead(this.base, this.task);
-      const found = await reads.again(this.task, this.#read.markers).catch((cacheError: unknown) => ({ cacheError }));
+      const found = await cache.again(this.task, this.#read.markers).catch((cacheError: unknown) => ({ cacheError }));
       if ('cacheError' in found) return found;
       if ('isTaken' in found) {
         const isNew = tokenOf(found) !== this.token;

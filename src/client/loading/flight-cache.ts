@@ -16,7 +16,7 @@ import type { GetOptions } from '../tags/call-options.js';
 import { SET_OPTIONS, type SetOptions } from '../tags/call-options.js';
 import type { TagRead } from '../tags/marker-read.js';
 import { beginsWith } from '../tags/options.js';
-import type { LoadSettings } from './options.js';
+import type { LoadSettings, Task } from './options.js';
 
 /** The parts of a client that getOrSet needs. */
 export interface LoadParts extends ReadParts {
@@ -33,17 +33,36 @@ export class FlightCache {
     this.#reads = new Reads(parts, requests, '');
   }
 
+  /** The first read of a call. */
+  first<T>({ key, scope, tags, options, deadlineMs: ms }: Task<T>, markers: TagRead[] | undefined): Promise<Judged> {
+    const { loadStamps } = this.parts.tags;
+    if (tags === undefined) loadStamps.readAhead(scope, ms);
+    else loadStamps.readAheadTagged(scope, ms);
+    const { read, deadlineMs } = options;
+    return this.#read(
+      key,
+      (read ?? deadlineMs ?? tags) === undefined ? undefined : { read, deadlineMs, tags },
+      scope,
+      markers,
+    );
+  }
+
+  /** A later read of an open call, from the leader. */
+  again<T>({ key, scope, deadlineMs, tags }: Task<T>, markers: TagRead[] | undefined): Promise<Judged> {
+    return this.#read(key, { read: 'primary', deadlineMs, tags, uncounted: true }, scope, markers);
+  }
+
   /** The value, with the time until which it is fresh. The reads of the named tags' markers are added to `markers`. */
-  read(key: Key, options: GetOptions, scope: string, markers?: TagRead[]): Promise<Judged> {
+  #read(key: Key, options: GetOptions | undefined, scope: string, markers?: TagRead[]): Promise<Judged> {
     const { requests, parts } = this;
     try {
-      const level = readFlags(options.read, parts.settings.readFlags);
+      const level = readFlags(options?.read, parts.settings.readFlags);
       const found: Promise<Judged> =
-        options.tags !== undefined || (parts.near && isForNear(options))
+        options?.tags !== undefined || (parts.near && isForNear(options))
           ? this.#reads.open(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options, scope, undefined, markers)
           : requests.send(requests.read(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options), options);
       if (level === ReadFlag.PRIMARY) return found;
-      return found.then((it) => ('freshUntil' in it ? it : this.#askLeader(key, options, scope, it)));
+      return found.then((it) => ('freshUntil' in it ? it : this.#askLeader(key, options ?? {}, scope, it)));
     } catch (error) {
       return Promise.reject(error);
     }
@@ -51,11 +70,11 @@ export class FlightCache {
 
   /** Only the leader gives leases. */
   async #askLeader(key: Key, options: GetOptions, scope: string, miss: Judged): Promise<Judged> {
-    const second = await this.read(key, { ...options, read: 'primary', uncounted: true }, scope);
+    const second = await this.#read(key, { ...options, read: 'primary', uncounted: true }, scope);
     // A tagged value that has arrived meanwhile must be judged at `quorum` too: a marker's leader may be cut off.
     const isQuorum = readFlags(options.read, this.parts.settings.readFlags) === ReadFlag.QUORUM;
     const isJudgedWeakly = isQuorum && 'freshUntil' in second && second.tagging !== undefined;
-    const last = await (isJudgedWeakly ? this.read(key, { ...options, uncounted: true }, scope) : second);
+    const last = await (isJudgedWeakly ? this.#read(key, { ...options, uncounted: true }, scope) : second);
     return miss.isBroken ? { ...last, isBroken: true } : last;
   }
 
@@ -84,6 +103,7 @@ export class FlightCache {
   lease(key: Key, flag: number, deadlineMs?: number): Promise<Lease> {
     const flags = RequestFlag.LEASE | RequestFlag.NO_VALUE | RequestFlag.WANT_META | flag;
     const draft = this.requests.read(key, flags, AnswerKind.LEASE, { deadlineMs, read: 'primary' });
+    draft.isUnordered = true;
     return this.requests.send(draft, undefined);
   }
 
@@ -108,6 +128,7 @@ export class FlightCache {
     const { encoding, bytes } = freshUntil === undefined ? plain : withFreshness(plain, freshUntil);
     const draft = this.requests.write(Opcode.SET, key, options, SET_OPTIONS);
     draft.flags |= RequestFlag.LOCAL;
+    draft.isUnordered = true;
     draft.answer = AnswerKind.DONE;
     draft.extrasBytes = 8;
     putSetOptions(draft, options, this.parts.settings.ttlMs);

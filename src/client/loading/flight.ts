@@ -49,7 +49,6 @@ import {
   WAIT_MS_MAX,
 } from './fill.js';
 import { FlightCache, type LoadParts } from './flight-cache.js';
-import { FlightReads } from './flight-reads.js';
 import { LastValues } from './last-values.js';
 import { Load } from './nesting.js';
 import { checkLoad, fallbackMsOf, type GetOrSetOptions, type Loader, revalidateMsOf, type Task } from './options.js';
@@ -90,13 +89,12 @@ export class Flights {
     // The write of a flight does not outdate that flight.
     const requests = new Requests(parts, { forget: () => undefined }, '');
     const cache = new FlightCache(parts, requests);
-    const reads = new FlightReads(parts, requests, cache);
     this.#counts = parts.counts;
     this.#backoff = new Backoff(fleet.random);
     this.#lastValues = new LastValues(settings);
     const turns = new Turns(settings.loadsMax);
     const renewals = new Renewals(fleet);
-    this.#base = { cache, reads, settings, turns, renewals, fleet, tags, stamps: { last: 0 }, ...events };
+    this.#base = { cache, settings, turns, renewals, fleet, tags, stamps: { last: 0 }, ...events };
   }
 
   /** Number of values that are being loaded. */
@@ -117,7 +115,7 @@ export class Flights {
     const stamp = base.stamps.last;
     const task: Task<T> = { key, id: idOf(key), load, options, tags, deadlineMs, scope, stamp, background, note };
     const read = nextRead(base, task);
-    const result = base.reads.first(task, read.markers).then(
+    const result = base.cache.first(task, read.markers).then(
       (found) => {
         if (!('freshUntil' in found) || !isFresh(found)) {
           this.#count(task, found);
@@ -140,7 +138,6 @@ export class Flights {
 
   /** The key is being written: later callers must not get a value that was read or loaded before. */
   forget(key: Key): void {
-    this.#base.reads.forget();
     if (this.#leased.size + this.#unleased.size + this.#lastValues.size === 0) return;
     const id = idOf(key);
     this.#leased.delete(id);
@@ -150,7 +147,6 @@ export class Flights {
 
   /** Like `forget`, for the keys that begin with the prefix. */
   forgetAll(prefix: Key): void {
-    this.#base.reads.forget();
     this.#base.tags.loadStamps.forget();
     this.#clearedAt = performance.now();
     const start = idOf(prefix);
@@ -296,7 +292,7 @@ export class Flights {
 
   /** The value of a flight, if no invalidation has ended it. Otherwise the call begins again. */
   async #recheck<T>(task: Task<T>, { value, tagging }: Filled): Promise<unknown> {
-    const { fleet, tags, reads, settings } = this.#base;
+    const { fleet, tags, cache, settings } = this.#base;
     const { options, scope } = task;
     let found: Judged;
     let read: KeyRead;
@@ -308,7 +304,7 @@ export class Flights {
         if ((await judge(tagging.moment, tags.ask(tagging.scope, all, asking))) !== 'dead') return value;
       }
       read = nextRead(this.#base, task);
-      found = await reads.again(task, read.markers);
+      found = await cache.again(task, read.markers);
     } catch (error) {
       return this.#withoutCache(task, error);
     }

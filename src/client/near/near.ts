@@ -75,6 +75,8 @@ export class Near implements Watcher {
     private readonly settings: NearSettings,
     private readonly clock: () => number,
     private readonly classes?: Classes,
+    /** Such a key is read from its node, behind the write. */
+    private readonly isBeingWritten?: (key: Key) => boolean,
   ) {
     this.prefixes = settings.prefixes.map((prefix) => Buffer.from(prefix));
     this.#hot = settings.hotTtlMs === undefined ? undefined : new HotKeys(settings.hotTtlMs);
@@ -153,7 +155,7 @@ export class Near implements Watcher {
 
   /** Hot path: one lookup, and the clocks. */
   #find(key: Key): Item | undefined {
-    if (typeof key !== 'string') return undefined;
+    if (typeof key !== 'string' || this.isBeingWritten?.(key)) return undefined;
     const nowMs = this.clock();
     const item = this.#items.get(key);
     if (item === undefined) return this.#hot?.find(key, nowMs);

@@ -34,7 +34,6 @@ import { msLeft } from '../tags/marker-store.js';
 import { beginsWith, parseTags } from '../tags/options.js';
 import type { Asking, Tags } from '../tags/tags.js';
 import type { OnUnusable, ReadCounts } from './counts.js';
-import type { Replays } from './replays.js';
 
 /** A read, with what the caller has added to its request. */
 export interface Opening extends Reading {
@@ -43,8 +42,6 @@ export interface Opening extends Reading {
   readonly isKept?: boolean;
   /** A stale value counts too. */
   readonly mayBeStale?: boolean;
-  /** The read has waited for the writes before it (replays.ts). */
-  readonly hasWaited?: boolean;
   /** Only the item at hand is judged: its key is not read again. */
   readonly isOfItem?: boolean;
   /** The caller checks the chunks itself. */
@@ -89,7 +86,6 @@ export class Opener implements Decoder {
     private readonly large: LargeValues,
     private readonly classes: Classes,
     private readonly counts: ReadCounts,
-    private readonly replays: Replays,
   ) {}
 
   /** The decoder of a call that is being made. Registered classes revive their instances in its async context. */
@@ -104,7 +100,7 @@ export class Opener implements Decoder {
 
   opens(encoding: number, answer: AnswerKind): boolean {
     if (encoding !== Encoding.FRESH_UNTIL) return isWrapped(encoding);
-    return answer === AnswerKind.FOUND || answer === AnswerKind.TTL || this.replays.refusals > 0;
+    return answer === AnswerKind.FOUND || answer === AnswerKind.TTL;
   }
 
   /** The key's item, with its version and at least its wrapper. */
@@ -117,7 +113,7 @@ export class Opener implements Decoder {
 
   /** Whether a read of this item would be a hit. Its wrapper is enough. */
   async isValue(item: Found, question: Question): Promise<boolean> {
-    return this.open(item, { ...question, answer: AnswerKind.FOUND, hasWaited: true, isOfItem: true }) as boolean;
+    return this.open(item, { ...question, answer: AnswerKind.FOUND, isOfItem: true }) as boolean;
   }
 
   /** Whether a read of the key would be a hit. */
@@ -138,8 +134,6 @@ export class Opener implements Decoder {
   /** The result of the read, or a promise of it. `found` is a Lease if the key is missing. */
   open(found: Found | Lease, reading: Opening): unknown {
     if (!('bytes' in found)) return reading.answer === AnswerKind.FRESHNESS ? found : missOf(reading);
-    if (this.replays.has(reading.key) && !reading.hasWaited && hasWrapper(found.encoding))
-      return this.#afterWrites(found, reading);
     const { known } = reading;
     const hasChanged = known !== undefined && known.version !== found.version;
     if ((reading.flags & RequestFlag.NO_VALUE) !== 0 && (hasChanged || lacksWrapper(found))) {
@@ -168,15 +162,6 @@ export class Opener implements Decoder {
     const inner = { encoding, bytes: bytes.subarray(from), version, ttlMs, isDegraded };
     if (typeof verdict === 'string') return this.#judged(verdict, inner, reading, tagging);
     return verdict.then((late) => this.#judged(late, inner, reading, tagging));
-  }
-
-  /** An earlier write has met the same item, and may yet replace it. */
-  #afterWrites(found: Found, first: Opening): Promise<unknown> {
-    const reading = { ...first, hasWaited: true };
-    const again = { ...reading, purpose: Purpose.OWN };
-    return this.replays.add(reading.key, Math.ceil(msLeft(this.fleet, reading.deadlineAt) / 2), ({ isBegun }) => ({
-      answer: isBegun ? this.read(again) : this.open(found, reading),
-    }));
   }
 
   /** Sends the read, and opens what it finds. */

@@ -3,7 +3,7 @@
  * the deadline, the levels and the signal are applied, and where a write invalidates what the process holds of its key.
  */
 
-import { isWrite, Opcode, Purpose, RequestFlag } from '../../protocol/index.js';
+import { Opcode, Purpose, RequestFlag } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
 import { backgroundOf, resultOf } from '../base/background.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
@@ -20,7 +20,8 @@ import {
   readFlags,
   type WriteOptions,
 } from '../calls/options.js';
-import type { Sender, Turn } from './sender.js';
+import type { KeyQueues } from '../order/key-queues.js';
+import type { Steps } from '../order/waiter.js';
 
 /** Something that holds values in this process, which a write outdates. */
 export interface Outdated {
@@ -30,7 +31,7 @@ export interface Outdated {
 /** The parts of a client that requests need. */
 export interface RequestParts {
   readonly settings: CallDefaults;
-  readonly sender: Sender;
+  readonly queues: KeyQueues;
   readonly near: Outdated | undefined;
   readonly opener: { forCall(): Decoder };
 }
@@ -41,18 +42,22 @@ interface CountedOptions extends ReadOptions {
 }
 
 export class Requests {
-  readonly #sender: Sender;
+  readonly #queues: KeyQueues;
   readonly #settings: CallDefaults;
   readonly #opener: RequestParts['opener'];
   readonly #near: Outdated | undefined;
   /** The reads and loads of getOrSet. */
   readonly #flights: Outdated;
   readonly #prefix: string;
+  /** The requests belong to a call that runs alone on its key. */
+  readonly #areSteps: boolean;
   readonly #draft = new Draft();
 
-  constructor({ settings, sender, near, opener }: RequestParts, flights: Outdated, prefix: string, mayHedge = true) {
-    this.#draft.mayHedge = mayHedge;
-    this.#sender = sender;
+  constructor({ settings, queues, near, opener }: RequestParts, flights: Outdated, prefix: string, areSteps = false) {
+    // The reads among the steps decide on a write, so they need the leader.
+    this.#draft.mayHedge = !areSteps;
+    this.#areSteps = areSteps;
+    this.#queues = queues;
     this.#settings = settings;
     this.#opener = opener;
     this.#near = near;
@@ -70,7 +75,9 @@ export class Requests {
     draft.encoding = 0;
     draft.extrasBytes = 0;
     draft.value = undefined;
-    draft.bulk = this.#sender.bulk;
+    draft.sequel = undefined;
+    draft.isUnordered = this.#areSteps;
+    draft.bulk = this.#queues.bulk;
     return draft;
   }
 
@@ -92,40 +99,34 @@ export class Requests {
     return draft;
   }
 
-  /** With `prepare`, the draft must be one of its own, and later requests for the key wait until it is prepared. */
-  send<T>(draft: Draft, options: CallOptions | undefined, prepare?: () => Promise<void>): Promise<T> {
+  send<T>(draft: Draft, options: CallOptions | undefined, steps?: Steps): Promise<T> {
     const signal = options?.signal;
-    if (signal === undefined && this.#near === undefined && prepare === undefined) {
-      return this.#sender.send(draft, undefined) as Promise<T>;
-    }
     if (signal?.aborted) throw abortError(signal);
     const { key } = draft;
-    const wrote = isWrite(draft.opcode);
+    const wrote = draft.opcode !== Opcode.GET;
     const near = wrote ? this.#near : undefined;
     near?.forget(key);
-    const sent = prepare ? this.#sender.sendPrepared(draft, prepare, signal) : this.#sender.send(draft, signal);
+    const sent = this.#queues.send(draft, signal, steps) as Promise<T>;
     // A read during a delayed write may have kept the old value.
     const ended = near === undefined ? sent : sent.finally(() => near.forget(key));
-    if (signal === undefined) return ended as Promise<T>;
-    return resultOf(ended, signal, wrote ? backgroundOf(options, this.#settings) : undefined, wrote) as Promise<T>;
+    if (signal === undefined) return ended;
+    return resultOf(ended, signal, wrote ? backgroundOf(options, this.#settings) : undefined, wrote);
   }
 
-  /** Runs a write of several requests in its key's turn. `draft` stands for it, and is not sent. */
-  inTurn<T>(draft: Draft, options: CallOptions, turn: Turn<T>): Promise<T> {
-    const { signal } = options;
+  /** Runs a write of several requests, alone on its key. `draft` stands for it, and is not sent. */
+  runAlone<T>(draft: Draft, { signal }: CallOptions, run: (deadlineMs: number) => Promise<T>): Promise<T> {
     if (signal?.aborted) throw abortError(signal);
     this.#near?.forget(draft.key);
-    if (signal === undefined) return this.#sender.inTurn(draft, turn);
-    // Once the turn has begun, its requests heed the signal, and know whether they may have been applied.
+    // Once it has begun, its requests heed the signal, and know whether they may have been applied.
     const waited = new Promise<{ result: Promise<T> }>((resolve, reject) => {
-      const run = (waitedMs: number): Promise<T> => {
+      const begin = (deadlineMs: number): Promise<T> => {
         resolve({ result });
-        return turn.run(waitedMs);
+        return run(deadlineMs);
       };
-      const result: Promise<T> = this.#sender.inTurn(draft, { ...turn, run });
-      result.catch(reject);
+      const result = this.#queues.send(draft, signal, { run: begin }) as Promise<T>;
+      result.then(() => resolve({ result }), reject);
     });
-    return abortable(waited, signal).then(({ result }) => result);
+    return (signal === undefined ? waited : abortable(waited, signal)).then(({ result }) => result);
   }
 }
 

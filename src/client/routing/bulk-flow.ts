@@ -13,11 +13,12 @@ const RENEWED_ATTEMPTS_MAX = 3;
 /** A link is full if bytes came within this time, and a read has waited for twice as long. */
 const FULL_LINK_MS = 75;
 
-export const fetchesValue = ({ opcode, flags }: Draft): boolean =>
+const fetchesValue = ({ opcode, flags }: Draft): boolean =>
   opcode === Opcode.GET && (flags & RequestFlag.NO_VALUE) === 0;
 
 export interface FlowOwner {
   now(): number;
+  release(ticket: Ticket): void;
   /** The flow has made progress, or has room for a request that waits. */
   advanced(flow: Flow): void;
   /** The flows that have reads in flight. */
@@ -28,11 +29,7 @@ export interface FlowOwner {
 export class Ticket implements CallObserver {
   state: 'waiting' | 'sent' | 'ended' = 'waiting';
   sentAt: number;
-  /** While it waits: its key, and the request for that key which must be sent before it. */
-  key = '';
-  earlier: Ticket | undefined = undefined;
-  /** False: it is the last request for its key, which saves looking that up. */
-  mayHaveLater = false;
+  wasPaced = false;
   readonly deadlineMs: number;
   readonly fetchesValue: boolean;
   readonly mayHedge: boolean;
@@ -50,19 +47,14 @@ export class Ticket implements CallObserver {
     call.observer = this;
   }
 
-  /** Whether one request can serve both reads, by the rules of shared-reads.ts and within the same time. */
-  equals({ call, deadlineMs, flow }: Ticket): boolean {
-    if (!this.fetchesValue || call.opcode !== Opcode.GET || call.answer !== this.call.answer) return false;
-    if (deadlineMs !== this.deadlineMs) return false;
-    const endsAlike = flow === this.flow || (flow.bulk.renewsDeadlines && this.flow.bulk.renewsDeadlines);
-    return endsAlike && this.call.equalsRead(call.chunk, call.start);
+  isPacedLike({ bulk, deadlineMs }: Draft): boolean {
+    const own = this.flow.bulk;
+    return deadlineMs === this.deadlineMs && (bulk === own || (bulk?.renewsDeadlines === true && own.renewsDeadlines));
   }
 
-  /** Takes its answer from an equal read that is not sent yet. */
-  join(other: Call): void {
-    const { call, flow } = this;
-    const resolve = (value: unknown): void => call.succeed(value, Math.max(1, flow.sizes.meanBytes - call.bytes));
-    other.share({ resolve, reject: (error) => call.fail(error), deadlineAt: call.deadlineAt });
+  expedite(): void {
+    this.wasPaced = false;
+    if (this.state === 'waiting') this.flow.owner.release(this);
   }
 
   ended(responseBytes: number): void {
@@ -83,7 +75,7 @@ export class Flow {
 
   /** `link`: undefined while the leader is not known. */
   constructor(
-    private readonly owner: FlowOwner,
+    readonly owner: FlowOwner,
     readonly bulk: Bulk,
     readonly link: NodeLink | undefined,
     private readonly window: BulkWindow,
@@ -99,6 +91,13 @@ export class Flow {
     if (this.waiting === 0) return undefined;
     while (this.#tickets[this.#next]?.state !== 'waiting') this.#next++;
     return this.#tickets[this.#next];
+  }
+
+  /** Whether the request may be sent at once. */
+  admits(draft: Draft): boolean {
+    const { value } = draft;
+    const bytes = typeof value === 'object' || typeof value === 'string' ? value.length : 0;
+    return this.waiting === 0 && this.hasRoom(bytes, fetchesValue(draft));
   }
 
   /** One request may always be in flight, however large it is. */
@@ -140,7 +139,7 @@ export class Flow {
    * responses of all nodes share the client's link, so a read from a sound node also counts the progress of the others.
    */
   renew({ call, deadlineMs, fetchesValue }: Ticket): void {
-    if (call.sharers !== undefined || call.attempts > RENEWED_ATTEMPTS_MAX) return;
+    if (call.sharers?.at(-1)?.deadlineAt !== undefined || call.attempts > RENEWED_ATTEMPTS_MAX) return;
     const progressAt = fetchesValue && this.link?.isDoubtful === false ? this.bulk.progressAt : this.#progressAt;
     call.deadlineAt = Math.max(call.deadlineAt, progressAt + deadlineMs);
   }

@@ -8,13 +8,7 @@
  * lost one, requests that still wait for the lost node are handed back and sent to the new leader.
  */
 
-import {
-  FAILOVER_MS_MIN,
-  HANDED_SLOTS_BYTES,
-  type HandedSlots,
-  readHandedSlots,
-  readResponse,
-} from '../../protocol/index.js';
+import { FAILOVER_MS_MIN, HANDED_SLOTS_BYTES, readHandedSlots, readResponse } from '../../protocol/index.js';
 import { NO_NODE, type Slot, slotOf } from '../../ring/index.js';
 import type { Deadlines } from '../base/deadlines.js';
 import { closedError, HengeError } from '../base/errors.js';
@@ -24,10 +18,9 @@ import type { Quota } from '../calls/copy-read.js';
 import { Entries } from '../connection/entries.js';
 import { NodeLink } from '../connection/link.js';
 import type { LinkEvents, LinkOptions } from '../connection/link-events.js';
-import { SLOW_MARGIN_MS } from '../connection/round-trip.js';
 import { Backlog } from './backlog.js';
 import { CopyChoice } from './copy-choice.js';
-import { type HandOver, isFromSlowNode, slotsBeingWritten } from './hand-overs.js';
+import { type HandOver, isFromSlowNode } from './hand-overs.js';
 import { Identity } from './identity.js';
 import { LeavingLinks } from './leaving.js';
 import type { FleetSettings } from './options.js';
@@ -396,18 +389,9 @@ export class ClusterMap {
 
   #pushed(link: NodeLink, frame: Buffer): void {
     const { extras, value } = readResponse(frame, 0);
-    if (extras.length === HANDED_SLOTS_BYTES) this.#follow(link, readHandedSlots({ extras, value }));
+    if (extras.length === HANDED_SLOTS_BYTES) this.routes?.follow(readHandedSlots({ extras, value }));
     else if (extras.length > 0) this.watches.hear(link, extras, value);
     else this.#learnPushed(link, value);
-  }
-
-  /** A slot with a write on its way to a slow node turns with that write's refusal, so that none overtakes it. */
-  #follow(link: NodeLink, handed: HandedSlots): void {
-    const slots = Buffer.from(handed.slots);
-    if (link.roundTrip.lastingMs > SLOW_MARGIN_MS && this.isSlow(link)) {
-      for (const slot of slotsBeingWritten(link)) slots[slot >> 3] = (slots[slot >> 3] ?? 0) & ~(1 << (slot & 7));
-    }
-    this.routes?.follow({ ...handed, slots });
   }
 
   #learnPushed(link: NodeLink, value: Buffer): void {

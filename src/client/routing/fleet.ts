@@ -7,7 +7,7 @@
  *                        └ leader in doubt, not ready ──▶ an ordinary read goes round it (detours.ts)
  */
 
-import { backoffMs, isKeyed, Opcode, RequestFlag, Status } from '../../protocol/index.js';
+import { isKeyed, Opcode, RequestFlag, Status } from '../../protocol/index.js';
 import { SLOTS, type Slot, slotOf } from '../../ring/index.js';
 import { rejectLater } from '../base/clock.js';
 import { Deadlines } from '../base/deadlines.js';
@@ -42,20 +42,18 @@ interface Failed {
   readonly link: NodeLink;
   readonly epoch?: number;
   readonly error?: HengeError;
-  /** The call is not sent again before this resolves. */
-  readonly drained?: Promise<void>;
 }
 
 type Begun = (call: Call) => void;
 
-const OVERTAKER_LOOKS = { firstMs: 1, msMax: 32 };
-
 export class Fleet {
   /** The public methods refuse new calls. Open ones may send further requests until `close`. */
   isClosing = false;
+  /** Checks the deadlines of calls that have not reached the fleet. Returns whether any are left. */
+  onSweep = (): boolean => false;
   readonly #map: ClusterMap;
   readonly #held: HeldCalls;
-  readonly #shared: SharedReads;
+  readonly sharedReads: SharedReads;
   readonly #budget = new Budget();
   readonly #detours: Detours;
   readonly #hedges: Hedges | undefined;
@@ -90,7 +88,9 @@ export class Fleet {
       (call) => this.#send(call),
       (call, status) => this.#errorFor(call, status),
     );
-    this.#shared = new SharedReads(this.#deadlines, (call) => deadlineError(call, call.isUnsent, this.#map.lastError));
+    this.sharedReads = new SharedReads(this.#deadlines, (call) =>
+      deadlineError(call, call.isUnsent, this.#map.lastError),
+    );
     this.#detours = new Detours(this.#map, {
       isOverdue: (call) => this.#deadlines.isOverdue(call.deadlineAt),
       degraded: (reads) => this.#countDegraded(reads),
@@ -137,13 +137,8 @@ export class Fleet {
   }
 
   /** The requests of bulk calls that wait for room on their links. */
-  get bulk(): Pick<BulkQueue, 'count' | 'allSent' | 'sizesOf'> {
+  get bulk(): Pick<BulkQueue, 'count' | 'sizesOf'> {
     return this.#bulk;
-  }
-
-  /** The requests that wait to be sent again, and those behind them. */
-  get held(): Pick<HeldCalls, 'calls'> {
-    return this.#held;
   }
 
   get watches(): Watchable {
@@ -205,6 +200,21 @@ export class Fleet {
     return this.#deadlines.msLeft(deadlineAt);
   }
 
+  isOverdue(deadlineAt: number): boolean {
+    return this.#deadlines.isLongOverdue(deadlineAt);
+  }
+
+  /** Makes sure that `onSweep` is called. */
+  watchDeadlines(): void {
+    if (!this.#map.isClosed) this.#deadlines.start();
+  }
+
+  /** Whether a new request for the key would go into the pipeline that has this call. */
+  isOnRoute({ pipeline }: Call, key: Key): boolean {
+    const slot = slotOf(key);
+    return pipeline !== undefined && pipeline === this.#map.leaderOf(slot)?.pipeline && !this.#held.blocks(slot, false);
+  }
+
   /** Whether the key's leader is known to be down or silent. */
   isInDoubt(key: Key): boolean {
     const map = this.#map;
@@ -235,25 +245,12 @@ export class Fleet {
   issue(draft: Draft): Promise<unknown> {
     this.#issued++;
     if (draft.bulk !== undefined) return this.#issueInBulk(draft, draft.bulk);
-    if (this.#bulk.count > 0) this.#bulk.flush(draft.key);
     const map = this.#map;
     if (this.#held.count > 0 || map.hasDoubtfulLink || this.#checksAll) return this.#issueChecked(draft);
-    if (map.only !== undefined) return map.only.pipeline.append(draft, this.#shared);
+    if (map.only !== undefined) return map.only.pipeline.append(draft, this.sharedReads);
     const slot = slotOf(draft.key);
     const link = readLevel(draft) === ReadFlag.NEAREST ? map.nearestTo(slot) : map.leaderOf(slot);
-    return link === undefined ? this.#issueChecked(draft) : link.pipeline.append(draft, this.#shared);
-  }
-
-  /** Runs a step that issues one read, and adds the call that was made for it, if any. */
-  withCall<T>(step: () => T): [T, Call | undefined] {
-    const before = this.#shared.newest;
-    const result = step();
-    return [result, this.#shared.newest === before ? undefined : this.#shared.newest];
-  }
-
-  /** The newest read with a wish for the lease, if one was issued since the last use of this method. */
-  takeLeasedRead(): Call | undefined {
-    return this.#shared.takeLeased();
+    return link === undefined ? this.#issueChecked(draft) : link.pipeline.append(draft, this.sharedReads);
   }
 
   /** Tells the node that answers at this level how reads of the key have ended, if it can be told. */
@@ -261,11 +258,6 @@ export class Fleet {
     const slot = slotOf(key);
     const link = level === ReadFlag.NEAREST ? this.#map.nearestTo(slot) : this.#map.leaderOf(slot);
     if (link?.isUp) link.pipeline.report(key, purpose, reads);
-  }
-
-  /** Later reads share no request with earlier ones, because any key may change. */
-  endSharing(): void {
-    this.#shared.reset();
   }
 
   /** Sends a request to one node. @throws HengeError */
@@ -293,8 +285,8 @@ export class Fleet {
     const slot = slotOf(draft.key);
     const queue = this.#bulk;
     const flow = queue.flowOf(bulk, draft.key, this.#map.leaderOf(slot));
-    if (!queue.admits(flow, draft)) {
-      const hold = (call: Call): void => queue.hold(new Ticket(flow, call, draft, slot), draft.key);
+    if (!flow.admits(draft)) {
+      const hold = (call: Call): void => queue.hold(new Ticket(flow, call, draft, slot));
       return this.#issueIn(queue.chunkFor(roomFor(draft)), draft, hold);
     }
     return this.#issueChecked(draft, slot, (call) => {
@@ -339,14 +331,14 @@ export class Fleet {
     if (link?.isDoubtful === false) {
       return isOrdinaryRead
         ? this.#issueRead(draft, slot, link, begun)
-        : link.pipeline.append(draft, this.#shared, begun);
+        : link.pipeline.append(draft, this.sharedReads, begun);
     }
     // Without a link, the key's leader is just starting, or has not registered.
     if (link === undefined || (isOrdinaryRead && this.#map.hasOtherCopies)) {
       return this.#issueApart(draft, begun, (call) => this.#send(call));
     }
     if (this.#bars(link, draft.deadlineMs)) return rejectLater(requestError(barredError(link), draft, link));
-    return link.pipeline.append(draft, this.#shared, begun);
+    return link.pipeline.append(draft, this.sharedReads, begun);
   }
 
   /**
@@ -355,10 +347,10 @@ export class Fleet {
    */
   #issueRead(draft: Draft, slot: Slot, link: NodeLink, begun: Begun | undefined): Promise<unknown> {
     const hedges = draft.mayHedge && draft.answer !== AnswerKind.LEASE ? this.#hedges : undefined;
-    if (hedges === undefined) return link.pipeline.append(draft, this.#shared, begun);
+    if (hedges === undefined) return link.pipeline.append(draft, this.sharedReads, begun);
     const copy = (draft.flags & RequestFlag.LEASE) === 0 ? hedges.substituteFor(link, slot) : undefined;
     if (copy !== undefined) return this.#issueApart(draft, begun, (call) => hedges.divert(call, copy));
-    return link.pipeline.append(draft, this.#shared, (call) => {
+    return link.pipeline.append(draft, this.sharedReads, (call) => {
       begun?.(call);
       hedges.watch(call, slot, link);
     });
@@ -376,16 +368,15 @@ export class Fleet {
   /** Makes a call of the draft, and gives it to `take` instead of a pipeline. */
   #issueApart(draft: Draft, begun: Begun | undefined, take: Begun): Promise<unknown> {
     return this.#issueIn(new Chunk(roomFor(draft)), draft, (call) => {
-      this.#shared.add(call);
       begun?.(call);
       take(call);
     });
   }
 
-  /** The same with the frame at the end of this chunk. No later read joins the call. */
+  /** The same with the frame at the end of this chunk. */
   #issueIn(chunk: Chunk, draft: Draft, take: Begun): Promise<unknown> {
     const bytes = writeFrame(chunk, draft, 0, this.#map.valueBytesMax);
-    const joined = this.#shared.join(draft, chunk);
+    const joined = this.sharedReads.join(draft, chunk);
     if (joined !== undefined) return joined;
     chunk.isRetired = true;
     return new Promise((resolve: Resolve, reject: Reject) => {
@@ -393,6 +384,7 @@ export class Fleet {
       call.start = chunk.end;
       call.bytes = bytes;
       chunk.end += bytes;
+      this.sharedReads.add(call);
       take(call);
       this.#deadlines.start();
     });
@@ -400,6 +392,11 @@ export class Fleet {
 
   /** Sends a call that is in no pipeline to the node that is right for it now. */
   #send(call: Call): void {
+    if (call.tracker === undefined) this.#route(call);
+    else call.tracker.resend(() => this.#route(call));
+  }
+
+  #route(call: Call): void {
     const link = this.#linkFor(call, slotOf(call.key));
     if (link?.isDoubtful === false) this.#adopt(link, call);
     else this.#sendInDoubt(call, link);
@@ -436,6 +433,7 @@ export class Fleet {
     try {
       // The frame may have been written before the nodes' limit for values was known.
       checkValue(call.valueBytes, this.#map.valueBytesMax);
+      if (call.opcode !== Opcode.GET) this.sharedReads.reset();
       link.pipeline.adopt(call);
     } catch (error) {
       call.fail(error as HengeError);
@@ -453,7 +451,7 @@ export class Fleet {
 
   #refused(link: NodeLink, call: Call, status: number, epoch: number): void {
     if (status === Status.NOT_IN_SYNC) this.#map.noteLagging(link, slotOf(call.key));
-    if (call.isPart || (call.awaitsCopies && !call.mayAwaitCopies)) {
+    if (call.isPart || (call.awaitsCopies && (!call.mayAwaitCopies || call.tracker?.isInTheWay))) {
       if (status === Status.MOVED) void this.#map.learn(epoch, link);
       call.fail(errorOf(status, '', call));
     } else if (!this.#followSlowHandOver(link, call, status, epoch)) {
@@ -471,7 +469,7 @@ export class Fleet {
     if (link === former) {
       this.#map.turn(slot, link, this.#map.epoch);
       this.#handOvers.begin(slot, link);
-      this.#retry(call, 'handed', status, { link, drained: this.#handOvers.drained(slot, link, call.deadlineAt) });
+      this.#retry(call, 'handed', status, { link });
       return true;
     }
     if (!isMoved || link !== goal || former === undefined || !this.#handOvers.isUnderWay(slot, former)) return false;
@@ -511,6 +509,7 @@ export class Fleet {
 
   #returned(link: NodeLink, calls: readonly Call[]): void {
     for (const call of calls) {
+      call.tracker?.returned();
       if (call.isPart) call.fail(barredError(link));
       else if (isKeyed(call.opcode)) this.#send(call);
       else this.#adopt(link, call);
@@ -518,6 +517,7 @@ export class Fleet {
   }
 
   #retry(call: Call, kind: MishapKind, status: number, from?: Failed): void {
+    call.tracker?.returned();
     this.#budget.earn(this.#issued);
     this.#issued = 0;
     const { isWrite, attempts } = call;
@@ -542,7 +542,7 @@ export class Fleet {
     } else if (kind === 'notInSync' || (kind === 'lost' && delayMs === 0)) {
       this.#send(call);
     } else {
-      this.#held.add(call, status, this.#pause(delayMs, from, from?.link.pipeline.watchOvertaker(call)));
+      this.#held.add(call, status, this.#pause(delayMs, from));
       this.#deadlines.start();
     }
   }
@@ -552,13 +552,9 @@ export class Fleet {
     return this.#map.isCutOff ? this.#map.unreachable() : errorOf(status, '', call);
   }
 
-  async #pause(delayMs: number, from: Failed | undefined, isOvertakerOpen?: () => boolean): Promise<void> {
+  async #pause(delayMs: number, from: Failed | undefined): Promise<void> {
     if (from?.epoch !== undefined) await this.#map.learn(from.epoch, from.link);
     if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
-    if (from?.drained !== undefined) await from.drained;
-    for (let looks = 0; isOvertakerOpen?.(); looks++) {
-      await new Promise((resolve) => setTimeout(resolve, backoffMs(looks, OVERTAKER_LOOKS)));
-    }
   }
 
   /** Repeats upkeep by the time of the nodes, without keeping the process alive. Returns a function that ends it. */
@@ -570,10 +566,9 @@ export class Fleet {
   #sweep(): boolean {
     this.#bulk.sweep();
     this.#map.sweep();
-    this.#handOvers.sweep();
     this.#held.expire(this.#deadlines);
-    this.#shared.sweep();
-    return this.#held.count > 0 || this.#bulk.count > 0 || this.#map.needsSweeps;
+    this.sharedReads.sweep();
+    return this.onSweep() || this.#held.count > 0 || this.#bulk.count > 0 || this.#map.needsSweeps;
   }
 }
 

@@ -8,7 +8,6 @@ import { abortError } from '../base/abort.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
 import { spreadOf } from '../large/keys.js';
 import type { Fleet } from '../routing/fleet.js';
-import { isDoubtful, passEarlierWrites } from './earlier-writes.js';
 import { askForStep, nodesOf, type Step } from './walk.js';
 
 const CURSOR_AT = 0;
@@ -23,6 +22,8 @@ export interface Clear extends Step {
   readonly ackFlags: number;
   /** The deadline of the first step, if it is not `deadlineMs`. */
   readonly markMs?: number;
+  /** Called when all nodes have the mark, and only the counting is left. */
+  readonly marked?: (() => void) | undefined;
 }
 
 /** How far a node has come. */
@@ -45,7 +46,7 @@ export function markMsOf(fleet: Fleet, deadlineMs: number): number {
 /** Also deletes the chunks that ignore a hash tag in the prefix. Resolves to the number of keys. */
 export async function clearWithChunks(fleet: Fleet, clear: Clear): Promise<number> {
   const prefix = spreadOf(clear.prefix);
-  const clearing = prefix === undefined ? undefined : clearAll(fleet, { ...clear, prefix });
+  const clearing = prefix === undefined ? undefined : clearAll(fleet, { ...clear, prefix, marked: undefined });
   await clearing?.catch((error: HengeError) => {
     // A user without a right to such chunks has written none.
     if (error.code !== 'REFUSED') throw error;
@@ -57,10 +58,9 @@ async function clearAll(fleet: Fleet, clear: Clear): Promise<number> {
   const nodes = await nodesOf(fleet, clear.deadlineMs);
   if (clear.signal?.aborted) throw abortError(clear.signal, false);
   try {
-    const waitedMs = await passEarlierWrites(fleet, nodes, clear);
-    const markMs = Math.max(1, Math.ceil((clear.markMs ?? clear.deadlineMs) - waitedMs));
-    const [first, begun] = await begin(fleet, nodes, { ...clear, markMs });
+    const [first, begun] = await begin(fleet, nodes, clear);
     const isMarked = begun.horizon === BigInt(Horizon.ALL_MARKED);
+    if (isMarked) clear.marked?.();
     // The first step may have waited for a failover, of which this client has not heard yet. A node that is away
     // leaves the mark to the present ones, which this client must then know.
     if (!isMarked || nodes.some((node) => isDoubtful(fleet, node))) await fleet.fetchTopology();
@@ -84,6 +84,8 @@ async function clearAll(fleet: Fleet, clear: Clear): Promise<number> {
     throw new HengeError(code, message, { maybeApplied: true, cause: error });
   }
 }
+
+const isDoubtful = (fleet: Fleet, node: string): boolean => fleet.linkNamed(node)?.isDoubtful === true;
 
 const nobodyPresent = (): HengeError => new HengeError('UNREACHABLE', 'no member of the cluster is present');
 

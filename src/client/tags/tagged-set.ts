@@ -2,8 +2,9 @@
 
 import { Encoding } from '../../protocol/index.js';
 import { parseTtl } from '../base/times.js';
-import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
+import { copyOfDraft, type Draft } from '../calls/call.js';
 import { putMoment, withEnvelope } from '../codec/envelope.js';
+import type { Steps } from '../order/waiter.js';
 import type { Requests } from '../requests/requests.js';
 import type { SetOptions } from './call-options.js';
 import type { TagParts } from './calls.js';
@@ -15,16 +16,15 @@ import { allEnded } from './tags.js';
 interface TaggedSpace {
   readonly parts: TagParts;
   readonly requests: Requests;
-  /** The requests of a call that has its key's turn. */
-  readonly steps: () => Requests;
   readonly scope: string;
 }
 
-/** `plain`: the SET without tags, whose value is bytes. @throws HengeError INVALID_ARGUMENT, CLOSED */
+/** `plain`: the SET without tags, whose value is bytes. @throws HengeError INVALID_ARGUMENT */
 export function setTagged(
-  { parts, requests, steps, scope }: TaggedSpace,
+  { parts, requests, scope }: TaggedSpace,
   plain: Draft,
   options: SetOptions,
+  steps: Steps | undefined,
 ): Promise<unknown> {
   const { fleet, settings } = parts;
   const tags = [...new Set(parseTags(options.tags === undefined ? [] : options.tags))];
@@ -33,9 +33,9 @@ export function setTagged(
   const bytes = withEnvelope(envelope, plain.value as Uint8Array);
   plain.value = undefined;
   const draft = Object.assign(copyOfDraft(plain), { encoding: Encoding.TAGGED, value: bytes });
-  const deadlineAt = fleet.now + draft.deadlineMs;
   const protectMs = options.protect ? parseTtl(options.ttl ?? settings.ttlMs) : 0;
   const prepare = async (): Promise<void> => {
+    const deadlineAt = fleet.now + draft.deadlineMs;
     const stamped = parts.tags.momentFor(scope, given, deadlineAt);
     const reads = parts.tags.prepare(scope, tags, deadlineAt);
     const [moment] = await Promise.all([
@@ -45,8 +45,5 @@ export function setTagged(
     putMoment(bytes, moment);
     draft.deadlineMs = msLeft(fleet, deadlineAt);
   };
-  if (draft.answer !== AnswerKind.STORED) return requests.send(draft, options, prepare);
-  // The key's item is likely to have tags too, and then a conditional write takes several requests.
-  const run = (): Promise<unknown> => steps().send(draft, options);
-  return requests.inTurn(draft, options, { group: 'conditional', patienceMs: Number.POSITIVE_INFINITY, prepare, run });
+  return requests.send(draft, options, { ...steps, prepare });
 }

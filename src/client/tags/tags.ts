@@ -111,7 +111,8 @@ export class Tags {
       return new MarkerRead(text, refill);
     }
     const level = asking.level === ReadFlag.QUORUM ? ReadFlag.QUORUM : ReadFlag.PRIMARY;
-    const [text, call] = this.fleet.withCall(() => store.text(key, level, deadlineAt));
+    const text = store.text(key, level, deadlineAt);
+    const call = this.fleet.sharedReads.last;
     const read = new MarkerRead(text, refill);
     let recent = this.#recent.get(scope);
     if (recent === undefined) {

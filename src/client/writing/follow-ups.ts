@@ -13,22 +13,18 @@
 import { Encoding, IF_UNWRAPPED_AT, Opcode, RequestFlag, readVersion } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { AnswerKind, Draft, type Found, ReadFlag } from '../calls/call.js';
+import { AnswerKind, type Call, Draft, type Found, ReadFlag } from '../calls/call.js';
 import { putVersion } from '../calls/extras.js';
 import { headIn, type Job } from '../large/chunks.js';
 import { jobOf, type LargeValues } from '../large/large-values.js';
 import type { Opener, Question } from '../reading/opener.js';
-import type { Replay, Replays } from '../reading/replays.js';
-import type { Sent } from '../requests/key-order.js';
 import type { Fleet } from '../routing/fleet.js';
 import { msLeft } from '../tags/marker-store.js';
-import type { Overwrites } from './overwrites.js';
 
 export interface FollowUpParts {
   readonly fleet: Fleet;
   readonly large: LargeValues;
   readonly opener: Opener;
-  readonly replays: Replays;
 }
 
 /** A write with its response. */
@@ -37,8 +33,7 @@ export interface Write {
   readonly draft: Draft;
   readonly key: Buffer;
   readonly deadlineAt: number;
-  /** When it was first sent, for `Overwrites`. */
-  readonly mark: number;
+  readonly call: Call;
   readonly repeats: number;
   /** The wrapper of the item that it met; empty if the user may not read. Undefined: the node is an older one. */
   readonly met: Found | undefined;
@@ -58,10 +53,7 @@ const REPEATS_MAX = 64;
 const UNSEEN_REPEATS_MAX = 2;
 
 export class FollowUps {
-  constructor(
-    readonly parts: FollowUpParts,
-    private readonly overwrites: Overwrites,
-  ) {}
+  constructor(readonly parts: FollowUpParts) {}
 
   /** What the key of a write that is not sent yet holds. Undefined: this client cannot tell. */
   lookBefore(draft: Draft): Promise<Look | undefined> {
@@ -73,58 +65,34 @@ export class FollowUps {
   applied(write: Write): Promise<unknown> {
     const { opcode } = write.draft;
     return this.#later(() => {
-      if (opcode === Opcode.TOUCH) return this.#touchedInTurn(write);
+      if (opcode === Opcode.TOUCH) return this.#touched(write);
       return opcode === Opcode.DELETE ? this.#deleted(write) : this.#keptTtl(write);
     });
   }
 
   /** The result of a write that the node has refused. `refusal` makes the result if the node was right. */
   refused(write: Write, refusal: () => undefined): Promise<unknown> {
-    const { fleet, replays } = this.parts;
-    const isCompared = (write.draft.flags & RequestFlag.IF_VERSION) !== 0;
-    replays.refusals++;
-    return this.#later(() => {
-      const patienceMs = msLeft(fleet, write.deadlineAt);
-      // The calls of a burst look side by side. An error is reported in the call's turn.
-      const looked = (isCompared ? this.#lookAtMet(write) : this.#lookAgain(write)).catch(ignoreUnreadable);
-      looked.catch(() => undefined);
-      return replays.add(write.key, patienceMs, async (replay) => {
-        const look = await looked;
-        const sent = isCompared ? this.#compare(write, look, replay) : await this.#create(write, look, replay);
-        return sent ?? { answer: refusal() };
-      });
-    }).finally(() => replays.refusals--);
+    const { draft, call } = write;
+    return this.#later(async () => {
+      const isCompared = (draft.flags & RequestFlag.IF_VERSION) !== 0;
+      const look = await (isCompared ? this.#lookAtMet(write) : this.#lookAgain(write)).catch(ignoreUnreadable);
+      if (isCompared ? look?.isValue === false : isRefusedRightly(write, look)) return refusal();
+      if (isCompared) draft.extras[IF_UNWRAPPED_AT] = 0;
+      else if (look?.item !== undefined && !look.isValue) {
+        if (draft.opcode !== Opcode.SET && (draft.flags & RequestFlag.NO_CREATE) !== 0) return undefined;
+        await this.#remove(write, look.item);
+      }
+      const { tracker } = call;
+      if (tracker === undefined) return this.#send(draft, write);
+      // Equal writes that were pipelined with this one have met the same item.
+      draft.tracker = tracker;
+      return new Promise((resolve) => tracker.resend(() => resolve(this.#send(draft, write))));
+    });
   }
 
   /** Runs in a microtask, when the connection has finished with its responses. `close()` waits for it. */
   #later(step: () => unknown): Promise<unknown> {
     return this.parts.large.during(Promise.resolve().then(step));
-  }
-
-  #compare(write: Write, look: Look | undefined, replay: Replay): Sent | undefined {
-    if (look?.isValue === false) return undefined;
-    write.draft.extras[IF_UNWRAPPED_AT] = 0;
-    replay.isBegun = true;
-    return { answer: this.#send(write.draft, write) };
-  }
-
-  /** Undefined: the refusal stands. */
-  async #create(write: Write, look: Look | undefined, replay: Replay): Promise<Sent | undefined> {
-    const { draft, repeats } = write;
-    if (look === undefined || repeats >= (look.item === undefined ? UNSEEN_REPEATS_MAX : REPEATS_MAX)) return undefined;
-    const { item, isValue } = look;
-    if (item !== undefined && !(replay.isBegun && repeats === 0)) {
-      if (isValue && !accepts(draft.opcode, item.encoding)) return undefined;
-      const mayCreate = draft.opcode === Opcode.SET || (draft.flags & RequestFlag.NO_CREATE) === 0;
-      if (!isValue && !mayCreate) return { answer: undefined };
-      if (!isValue && replay.removed !== item.version) {
-        await this.#remove(write, item);
-        replay.removed = item.version;
-      }
-    }
-    if (this.overwrites.hasSince(write.mark, write.key)) return undefined;
-    replay.isBegun = true;
-    return { answer: this.#send(draft, write) };
   }
 
   /** Other regions hear of the write that follows, and not of this. */
@@ -153,15 +121,6 @@ export class FollowUps {
       await this.#send(draft, write).catch((error) => Promise.reject(reported(error, true)));
     }
     await this.#deleteChunks(jobOf(draft), met);
-  }
-
-  #touchedInTurn(write: Write): Promise<unknown> {
-    const { fleet, replays } = this.parts;
-    const { key, draft } = write;
-    if (write.repeats > 0 || !replays.has(key)) return this.#touched(write);
-    return replays.add(key, Math.max(0, write.deadlineAt - fleet.now), ({ isBegun }) => ({
-      answer: isBegun && !this.overwrites.hasSince(write.mark, key) ? this.#send(draft, write) : this.#touched(write),
-    }));
   }
 
   /** A touch that asks for the version is one of the item, whether that is a value or not. */
@@ -215,6 +174,12 @@ export class FollowUps {
     draft.deadlineMs = msLeft(this.parts.fleet, deadlineAt);
     return this.parts.large.chunks.send(draft);
   }
+}
+
+/** For a write that would create a missing key. */
+function isRefusedRightly({ draft, repeats }: Write, look: Look | undefined): boolean {
+  if (look === undefined || repeats >= (look.item === undefined ? UNSEEN_REPEATS_MAX : REPEATS_MAX)) return true;
+  return look.item !== undefined && look.isValue && !accepts(draft.opcode, look.item.encoding);
 }
 
 /** A write that needs a majority is decided by what a majority has. */

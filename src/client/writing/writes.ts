@@ -7,7 +7,6 @@
 import {
   Hint,
   IF_UNWRAPPED_AT,
-  isWrite,
   Opcode,
   type OpcodeWith,
   RequestFlag,
@@ -19,44 +18,39 @@ import { errorOf } from '../calls/answer.js';
 import { type Call, Draft, type Sequel } from '../calls/call.js';
 import { requestError } from '../calls/request-error.js';
 import { hasWrapper } from '../codec/codec.js';
-import type { Sent } from '../requests/key-order.js';
-import type { Issuer } from '../requests/sender.js';
+import type { Writer } from '../order/key-queue.js';
 import { type FollowUpParts, FollowUps, type Write } from './follow-ups.js';
-import { Overwrites } from './overwrites.js';
 
 const { IF_ABSENT, IF_VERSION, KEEP_TTL, WANT_META, WANT_WRAPPER } = RequestFlag;
 
-export class Writes implements Issuer {
-  readonly overwrites = new Overwrites();
+export class Writes implements Writer {
   readonly #followUps: FollowUps;
-  /** Serves all writes until the next overwrite. */
-  #first: Attempt;
+  readonly #first: Attempt;
 
   constructor(private readonly parts: FollowUpParts) {
-    this.#followUps = new FollowUps(parts, this.overwrites);
-    this.#first = new Attempt(this.#followUps, 0, 0);
+    this.#followUps = new FollowUps(parts);
+    this.#first = new Attempt(this.#followUps, 0);
   }
 
-  takesSteps(draft: Draft): boolean {
-    return this.parts.large.takesSteps(draft);
+  isUpload(draft: Draft): boolean {
+    return this.parts.large.isUpload(draft);
   }
 
-  /** Hot path: a read costs one lookup. */
   issue(draft: Draft): Promise<unknown> {
-    draft.sequel = isWrite(draft.opcode) ? this.#prepare(draft) : undefined;
+    draft.sequel = this.#prepare(draft);
     return this.parts.large.issue(draft);
   }
 
   /** A large value looks at its key first: the upload may be needless, and the chunks must know their expiry. */
-  async issueInSteps(draft: Draft): Promise<Sent> {
+  async upload(draft: Draft): Promise<unknown> {
     const dependsOnKey = (draft.flags & (IF_ABSENT | KEEP_TTL)) !== 0 && (draft.flags & IF_VERSION) === 0;
     const look = dependsOnKey ? await this.#followUps.lookBefore(draft) : undefined;
-    if (look?.isValue && (draft.flags & IF_ABSENT) !== 0) return { answer: undefined };
+    if (look?.isValue && (draft.flags & IF_ABSENT) !== 0) return undefined;
     // A missing key keeps the flag: without it the write would be blind, although absent copies may have a value.
     if (look?.item !== undefined && !look.isValue) draft.flags &= ~KEEP_TTL;
     const sequel = this.#prepare(draft);
     draft.sequel = (draft.flags & (IF_ABSENT | IF_VERSION)) === 0 ? undefined : sequel;
-    return this.parts.large.issueInSteps(draft);
+    return this.parts.large.upload(draft);
   }
 
   /** Makes the write ask for what its sequel needs. Undefined: the key's item does not matter. */
@@ -65,22 +59,18 @@ export class Writes implements Issuer {
     const opcode = draft.opcode as OpcodeWith<{ change: 'KEY' }>;
     switch (opcode) {
       case Opcode.SET:
-        if ((flags & IF_ABSENT) !== 0) return this.#repeatable();
+        if ((flags & IF_ABSENT) !== 0) return this.#first;
         if ((flags & IF_VERSION) !== 0) return draft.extras[IF_UNWRAPPED_AT] === 0 ? undefined : this.#first;
-        this.overwrites.add(draft.key);
         if ((flags & KEEP_TTL) === 0) return undefined;
         draft.flags |= WANT_META;
         return this.#first;
       case Opcode.DELETE:
-        draft.flags |= WANT_WRAPPER;
-        this.overwrites.add(draft.key);
-        return this.#first;
       case Opcode.TOUCH:
         draft.flags |= WANT_WRAPPER;
-        return this.#repeatable();
+        return this.#first;
       case Opcode.INCREMENT:
       case Opcode.APPEND:
-        return this.#repeatable();
+        return this.#first;
       case Opcode.LOCK:
       case Opcode.UNLOCK:
         return undefined;
@@ -88,20 +78,12 @@ export class Writes implements Issuer {
         return opcode satisfies never;
     }
   }
-
-  /** The sequel of a write that is sent again only if no later call has overwritten its key. */
-  #repeatable(): Sequel {
-    const mark = this.overwrites.mark();
-    if (mark !== this.#first.mark) this.#first = new Attempt(this.#followUps, mark, 0);
-    return this.#first;
-  }
 }
 
 /** Reads the response to a write that has been sent `repeats` times before. */
 class Attempt implements Sequel {
   constructor(
     private readonly followUps: FollowUps,
-    readonly mark: number,
     private readonly repeats: number,
   ) {}
 
@@ -122,12 +104,12 @@ class Attempt implements Sequel {
   run(call: Call, bytes: Buffer, at: number): Promise<unknown> {
     const { status, hints, encoding, extras, value } = readResponse(bytes, at);
     const draft = draftOf(call);
-    draft.sequel = new Attempt(this.followUps, this.mark, this.repeats + 1);
+    draft.sequel = new Attempt(this.followUps, this.repeats + 1);
     const write: Write = {
       draft,
       key: draft.key as Buffer,
       deadlineAt: call.deadlineAt,
-      mark: this.mark,
+      call,
       repeats: this.repeats,
       met: (hints & Hint.DESCRIBED) === 0 ? undefined : { encoding, bytes: Buffer.from(value) },
       meta: Buffer.from(extras),

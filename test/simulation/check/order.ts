@@ -6,7 +6,7 @@
  *   follows a set of branches. Any other failed write has no effect.
  * - A read may see a write that was made before the read ended. It may miss a large or tagged value that such a write
  *   replaces.
- * - A read may stop waiting for an upload after half its deadline.
+ * - A read may stop waiting for an upload after half its deadline, and so for the writes behind that.
  * - Hedged and degraded reads, and those from an isolated node, may lack acknowledged writes.
  *
  * Nothing excuses a lost write, so runs with failovers must write at `quorum` or `all`.
@@ -150,16 +150,17 @@ class Replay {
       const [states = [], step] = [this.#states[at], this.steps[at] as Step];
       const fits = (state: State): boolean =>
         apply(read.action, state)[1] === read.result || (fitsMiss && at < last && removesParts(step, state));
-      if (states.some(fits)) return at >= position || this.#mayLack(read.call, this.steps.slice(at, position));
+      if (states.some(fits)) return at >= position || this.#mayLack(read.call, step.call);
     }
     return false;
   }
 
-  /** `lacked` begins with the oldest write that the read has not seen. */
-  #mayLack(read: OrderedCall, lacked: readonly Step[]): boolean {
-    const write = (lacked[0] as Step).call;
+  /** `write` is the oldest one that the read has not seen. */
+  #mayLack(read: OrderedCall, write: OrderedCall): boolean {
     const halfwayMs = read.beganMs + read.deadlineMs / 2 - ROUNDING_MS;
-    const isUploading = lacked.some(({ call, action }) => itemOf(action)?.isLarge && call.endedMs >= halfwayMs);
+    const isUploading = this.steps.some(
+      ({ call, action }) => call.number < read.number && itemOf(action)?.isLarge && call.endedMs >= halfwayMs,
+    );
     if (isUploading && Math.min(read.endedMs, write.endedMs) >= halfwayMs) return true;
 
     // A call outlasts its acknowledgement if it has other keys, markers or chunks to see to.

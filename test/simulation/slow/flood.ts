@@ -79,7 +79,7 @@ export class Flood {
   async #write(key: string, text: string, level: Level): Promise<void> {
     const beganMs = this.world.schedule.nowMs;
     const ended = await this.client.call((henge) => henge.set(key, text, { ack: level }));
-    const version = ended.outcome === 'ok' && { version: String(ended.result) };
+    const version = ended.outcome === 'ok' && ended.result !== undefined && { version: String(ended.result) };
     const call = this.#callOf(key, beganMs);
     this.history.push({ kind: 'set', level, value: text.trimEnd(), outcome: ended.outcome, ...call, ...version });
   }

@@ -216,8 +216,16 @@ export class Workload {
     const value = `${index}.${this.#sequence++}`;
     const beganMs = this.#begin();
     const options = { ack: level, ...condition };
+    const isPlain = !(condition.ifVersion ?? condition.ifAbsent);
     const ended = await client.call((henge) => henge.set(key, value.padEnd(bytes), options));
-    this.#record({ kind: 'set', value, ...options, ...this.#callOf(index, key, beganMs), level, ...versionOf(ended) });
+    this.#record({
+      kind: 'set',
+      value,
+      ...options,
+      ...this.#callOf(index, key, beganMs),
+      level,
+      ...versionOf(ended, isPlain),
+    });
   }
 
   async #delete(client: SimClient, { index, key, level, ifVersion }: SetPlan): Promise<void> {
@@ -290,7 +298,9 @@ interface SetPlan {
 }
 
 /** A write without a version was not applied, because its condition did not hold or there was nothing to delete. */
-function versionOf(ended: Ended<unknown>): Pick<Write, 'outcome' | 'version'> {
+function versionOf(ended: Ended<unknown>, isPlainSet = false): Pick<Write, 'outcome' | 'version'> {
   if (ended.outcome !== 'ok') return ended;
-  return ended.result === undefined ? { outcome: 'refused' } : { outcome: 'ok', version: ended.result as Version };
+  if (typeof ended.result === 'string') return { outcome: 'ok', version: ended.result as Version };
+  // A write that a later one has superseded has no version.
+  return { outcome: isPlainSet || ended.result === true ? 'ok' : 'refused' };
 }

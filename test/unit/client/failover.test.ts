@@ -262,7 +262,7 @@ describe('a node that leaves the cluster', () => {
     cluster.server('a').intercept = refuseClears;
     const clearing = client.clear({ deadlineMs: 5_000 });
     await until(() => cluster.server('a').count(Opcode.CLEAR) >= 6);
-    await client.get(cluster.keysOf(['a'], 1)[0] as string);
+    await client.stats('a');
     cluster.server('a').intercept = () => 'serve';
     cluster.server('b').push(topologyOf(servers.slice(1), 2, { rf: 2 }));
     cluster.server('b').push(topologyOf(servers, 3, { rf: 2 }));
@@ -369,7 +369,7 @@ describe('a leader that is not ready', () => {
     const writes = keys.map((key) => client.set(key, 0, { deadlineMs: 5_000 }));
     await until(() => refusals >= keys.length);
     // Answers come in the order of the requests, so the client has read all refusals. It holds the writes for now.
-    await client.get(keys[0] as string);
+    await client.stats('a');
     isRefusing = false;
     for (let i = 1; i < 20; i++) for (const key of keys) writes.push(client.set(key, i, { deadlineMs: 5_000 }));
     await Promise.all(writes);

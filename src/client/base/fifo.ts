@@ -1,6 +1,8 @@
 /** A queue whose `shift` takes constant time. That of an array copies all items once there are many thousands. */
 
 export class Fifo<T> {
+  /** Its greatest length so far. */
+  peak = 0;
   #items: (T | undefined)[] = [];
   #head = 0;
 
@@ -8,12 +10,20 @@ export class Fifo<T> {
     return this.#items.length - this.#head;
   }
 
+  get first(): T | undefined {
+    return this.#items[this.#head];
+  }
+
   get last(): T | undefined {
     return this.#items.at(-1);
   }
 
   push(item: T): void {
-    this.#items.push(item);
+    this.peak = Math.max(this.peak, this.#items.push(item) - this.#head);
+  }
+
+  *[Symbol.iterator](): Iterator<T> {
+    for (let at = this.#head; at < this.#items.length; at++) yield this.#items[at] as T;
   }
 
   shift(): T | undefined {

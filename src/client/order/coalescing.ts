@@ -1,0 +1,103 @@
+/**
+ * Lets one request stand for a run of waiting writes, which could not be pipelined and would take a round trip each.
+ * The node runs it atomically, so every caller gets the result that its own request would have had at that moment.
+ *
+ *   increments, appends          their sum; a result is the total without the later parts
+ *   touches                      the last one
+ *   ifAbsent, ifVersion, take    the first one, after which the others must find nothing to do
+ */
+
+import { Opcode, RequestFlag, type Version } from '../../protocol/index.js';
+import { type Count, safeNumber } from '../calls/answer.js';
+import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
+import { CREATED_TTL_AT, DELTA_AT, INITIAL_AT } from '../calls/extras.js';
+
+export interface Coalesced {
+  readonly draft: Draft;
+  /** The result of the write at this index. @throws HengeError UNSAFE_INTEGER */
+  resultOf(response: unknown, index: number): unknown;
+}
+
+const { IF_ABSENT, IF_VERSION, NO_CREATE } = RequestFlag;
+/** The limits of one run. So many safe integers cannot overflow 64 bits, and the bytes fit the usual `--max-value`. */
+export const RUN_MAX = { writes: 1_000, appendedBytes: 256 * 1_024 };
+const VERSION_AT = 8;
+
+/** Whether `later` can join a run that begins with `first`. */
+export function canCoalesce(first: Draft, later: Draft): boolean {
+  const { opcode, flags, extras, extrasBytes } = first;
+  if (opcode !== later.opcode || flags !== later.flags || first.deadlineMs > later.deadlineMs) return false;
+  const isEqualFrom = (at: number): boolean => extras.compare(later.extras, at, extrasBytes, at, extrasBytes) === 0;
+  switch (opcode) {
+    case Opcode.INCREMENT:
+      return (
+        first.encoding === later.encoding &&
+        isSmall(first) &&
+        isSmall(later) &&
+        ((flags & RequestFlag.PROTECT) === 0 || isEqualFrom(CREATED_TTL_AT))
+      );
+    case Opcode.APPEND:
+      return first.encoding === later.encoding;
+    case Opcode.TOUCH:
+      return first.answer === later.answer && (flags & IF_VERSION) === 0;
+    case Opcode.SET:
+      return (flags & IF_ABSENT) !== 0 || ((flags & IF_VERSION) !== 0 && isEqualFrom(VERSION_AT));
+    default:
+      return first.answer === AnswerKind.VALUE && later.answer === AnswerKind.VALUE;
+  }
+}
+
+/** Whether a run may pass a touch: its first write leaves the key present, and the others do not change its expiry. */
+export function commutes({ opcode, flags }: Draft, passed: Draft): boolean {
+  const isCreating = (opcode === Opcode.INCREMENT || opcode === Opcode.APPEND) && (flags & NO_CREATE) === 0;
+  return isCreating && passed.opcode === Opcode.TOUCH;
+}
+
+export function coalesce(drafts: readonly Draft[]): Coalesced {
+  const first = drafts[0] as Draft;
+  if (first.opcode === Opcode.INCREMENT) return sumOf(drafts, copyOfDraft(first));
+  if (first.opcode === Opcode.APPEND) return concatenationOf(drafts, copyOfDraft(first));
+  if (first.opcode !== Opcode.TOUCH)
+    return { draft: first, resultOf: (response, at) => (at === 0 ? response : undefined) };
+  const draft = Object.assign(copyOfDraft(drafts.at(-1) as Draft), { deadlineMs: first.deadlineMs });
+  return { draft, resultOf: (response) => response };
+}
+
+const isSmall = ({ extras }: Draft): boolean =>
+  [DELTA_AT, INITIAL_AT].every((at) => Number.isSafeInteger(Number(extras.readBigInt64LE(at))));
+
+function sumOf(drafts: readonly Draft[], draft: Draft): Coalesced {
+  const later = laterSumsOf(drafts.map(({ extras }) => extras.readBigInt64LE(DELTA_AT)));
+  for (const at of [DELTA_AT, INITIAL_AT])
+    draft.extras.writeBigInt64LE(draft.extras.readBigInt64LE(at) + (later[0] as bigint), at);
+  draft.answer = AnswerKind.BIGINT_COUNT;
+  draft.flags |= RequestFlag.WANT_META;
+  const resultOf = (response: unknown, index: number): unknown => {
+    if (response === undefined) return undefined;
+    const total = response as Count<bigint>;
+    const { answer } = drafts[index] as Draft;
+    const count = total.value - (later[index] as bigint);
+    const value = answer === AnswerKind.NUMBER || answer === AnswerKind.COUNT ? safeNumber(count) : count;
+    if (answer === AnswerKind.NUMBER || answer === AnswerKind.BIGINT) return value;
+    return { ...total, value, version: index === drafts.length - 1 ? total.version : outdated(total.version) };
+  };
+  return { draft, resultOf };
+}
+
+/** A version just below this one that no item has, since node numbers begin at 1. */
+const outdated = (version: Version): Version => `${version.slice(0, -4)}0000` as Version;
+
+function concatenationOf(drafts: readonly Draft[], draft: Draft): Coalesced {
+  const parts = drafts.map(({ value }) => (typeof value === 'string' ? Buffer.from(value) : (value as Uint8Array)));
+  const later = laterSumsOf(parts.map(({ length }) => BigInt(length)));
+  draft.value = Buffer.concat(parts);
+  return { draft, resultOf: (length, at) => (length === undefined ? undefined : Number(length) - Number(later[at])) };
+}
+
+function laterSumsOf(amounts: readonly bigint[]): bigint[] {
+  let rest = amounts.reduce((sum, amount) => sum + amount);
+  return amounts.map((amount) => {
+    rest -= amount;
+    return rest;
+  });
+}

@@ -1,0 +1,389 @@
+/**
+ * The unfinished calls on one key, in the order in which they were made.
+ *
+ *   started writes ◀── waiting calls ◀── deferred items of bulk calls
+ *   (started-writes.ts)                  (bulk-list.ts)
+ *
+ * A write starts when the earlier ones have ended, or if it may be pipelined behind them. A read is pipelined behind any
+ * write, since it can be repeated: if a write may have run after it, it waits for that write's end and asks again.
+ *
+ * Deadlines run while calls wait for the cluster, but not while they wait for this client's own work: compression, an
+ * upload, a bulk call's window, or a burst that makes progress.
+ */
+
+import { Opcode, Purpose, RequestFlag } from '../../protocol/index.js';
+import { abortError } from '../base/abort.js';
+import { HengeError, type HengeErrorCode } from '../base/errors.js';
+import { Fifo } from '../base/fifo.js';
+import { type Call, copyOfDraft, type Draft, ReadFlag, type Reject } from '../calls/call.js';
+import { hasWrapper } from '../codec/codec.js';
+import type { Fleet } from '../routing/fleet.js';
+import { canCoalesce, coalesce, commutes, RUN_MAX } from './coalescing.js';
+import type { KeyTable } from './key-table.js';
+import { isBlind, type StartedWrite, StartedWrites } from './started-writes.js';
+import { lateError, type Waiter } from './waiter.js';
+
+/** Hands writes to the fleet. */
+export interface Writer {
+  /** Whether the value may have to go in chunks. */
+  isUpload(draft: Draft): boolean;
+  issue(draft: Draft): Promise<unknown>;
+  upload(draft: Draft): Promise<unknown>;
+}
+
+export interface QueueParts {
+  readonly fleet: Fleet;
+  readonly writer: Writer;
+  readonly table: KeyTable<KeyQueue>;
+  /** The queues that have deadlines to check. */
+  readonly watched: Set<KeyQueue>;
+}
+
+/** An item of a bulk call that is not sent yet. */
+export interface Deferred {
+  readonly sequence: number;
+  readonly isWrite: boolean;
+  send(): void;
+}
+
+/** Waits for the end of the writes before it, and holds up nothing. */
+export interface Follower {
+  readonly draft: Pick<Draft, 'opcode' | 'key' | 'deadlineMs'>;
+  readonly sequence: number;
+  readonly sinceMs: number;
+  proceed(): void;
+  readonly reject: Reject;
+}
+
+/** More waiting calls than these are a burst, for which throughput counts as for a bulk call. */
+const BURST = 256;
+/** Up to this length, a run of coalesced writes passes no other call. */
+const SHORT = 16;
+/** A queue lags if its first call has waited for this part of its deadline. */
+const LAG_SHARE = 1 / 8;
+/** A call that waited behind such a failure would have met it too. */
+const SHARED_FAILURES: readonly HengeErrorCode[] = ['NOT_READY', 'NOT_ENOUGH_REPLICAS', 'UNREACHABLE'];
+/** Only some writes of a coalesced run may deserve these. */
+const SIZE_FAILURES: readonly HengeErrorCode[] = ['OVERFLOW', 'VALUE_TOO_LARGE', 'OUT_OF_MEMORY', 'PROTECTED_FULL'];
+const NOW = Promise.resolve();
+
+export class KeyQueue extends StartedWrites {
+  nextInBucket: KeyQueue | undefined = undefined;
+  deferred: Set<Deferred> | undefined = undefined;
+  /** Streams that are being read for this key, and need `overwrittenBy`. */
+  streams = 0;
+  #waiters: Fifo<Waiter> | undefined = undefined;
+  #followers: Follower[] | undefined = undefined;
+  #progressAt = 0;
+  #failure: HengeErrorCode | undefined = undefined;
+  #isDue = false;
+
+  constructor(
+    private readonly parts: QueueParts,
+    readonly id: string,
+    readonly hash: number,
+  ) {
+    super();
+  }
+
+  /** The sequence of the earliest call that has started or waits. */
+  get earliest(): number {
+    return this.first?.sequence ?? this.#nextWaiter()?.sequence ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** The calls wait for this client's own work, and not for the cluster. */
+  get isOwnWork(): boolean {
+    return this.first === undefined ? this.#nextWaiter()?.state === 'preparing' : isPacedHere(this.first);
+  }
+
+  /** Sends a request unless it must wait. Hot path of a write: one object. @throws HengeError as Fleet.issue does */
+  trySend(draft: Draft, sequence: number): Promise<unknown> | undefined {
+    if (this.#waiters !== undefined || (this.last !== undefined && !this.#mayPipeline(draft))) return undefined;
+    return this.#send(draft, sequence);
+  }
+
+  enqueue(waiter: Waiter, prepared: Promise<void> | undefined): void {
+    this.#waiters ??= new Fifo();
+    this.#waiters.push(waiter);
+    if (waiter.draft.opcode !== Opcode.GET) this.flags |= waiter.draft.flags;
+    if (prepared !== undefined) waiter.state = 'preparing';
+    const ready = (): void => {
+      waiter.state = 'ready';
+      waiter.sinceMs = this.parts.fleet.now;
+      if (this.earliest === waiter.sequence) this.#progressAt = waiter.sinceMs;
+    };
+    void prepared?.then(ready, (error) => fail(waiter, error)).then(() => this.#advance());
+    this.changed();
+  }
+
+  follow(follower: Follower): void {
+    this.#followers ??= [];
+    this.#followers.push(follower);
+    this.changed();
+  }
+
+  hasIndependentWaiter(): boolean {
+    for (const { draft, state } of this.#waiters ?? []) {
+      const isAtOne = draft.opcode !== Opcode.GET && (draft.flags & RequestFlag.LEVEL_MASK) === 0;
+      if (state !== 'gone' && (isAtOne || isBlind(draft))) return true;
+    }
+    return false;
+  }
+
+  /** Leaves the table if nothing is left. */
+  release(): void {
+    const isUsed = this.first ?? this.#waiters ?? this.#followers ?? this.deferred;
+    if (isUsed === undefined && this.streams === 0) this.parts.table.delete(this);
+  }
+
+  /** Fails the calls whose deadline has passed, and lets reads go ahead after half of theirs. */
+  sweep(): void {
+    const { fleet } = this.parts;
+    for (const { state, call } of this.parked > 0 ? this.all() : []) {
+      if (state === 'parked' && call && fleet.isOverdue(call.deadlineAt)) call.fail(this.#lateError(call));
+    }
+    const { isOwnWork } = this;
+    if (isOwnWork && !this.first?.isUpload) return;
+    const nowMs = fleet.now;
+    for (const waiter of [...(this.#waiters ?? [])]) {
+      const { draft, state } = waiter;
+      if (state !== 'ready') continue;
+      if (draft.opcode === Opcode.GET) {
+        if (nowMs >= this.#deadlineOf(waiter) - draft.deadlineMs / 2) this.#start(waiter);
+      } else if (!isOwnWork && fleet.isOverdue(this.#deadlineOf(waiter))) fail(waiter, this.#lateError(draft));
+    }
+    this.#advance();
+    if (isOwnWork) return;
+    const late = this.#takeFollowers((follower) => fleet.isOverdue(this.#deadlineOf(follower)));
+    for (const { reject, draft } of late) reject(this.#lateError(draft));
+  }
+
+  /** Further requests go out in a microtask, when the connection has finished with its responses. */
+  protected changed(ended?: StartedWrite, error?: Error): void {
+    if (this.#waiters === undefined && this.#followers === undefined && this.parked === 0) {
+      this.release();
+      return;
+    }
+    if (ended !== undefined) this.#noteEnd(ended, error);
+    if (this.#isDue) return;
+    this.#isDue = true;
+    void NOW.then(() => this.#advance());
+  }
+
+  #noteEnd(write: StartedWrite, error: Error | undefined): void {
+    this.#failure = error instanceof HengeError && error.retryable ? error.code : undefined;
+    const isBurst = !this.isDisturbed && (this.#waiters?.peak ?? 0) > BURST;
+    if (this.#failure === undefined && (isBurst || isPacedHere(write))) this.#progressAt = this.parts.fleet.now;
+  }
+
+  #advance(): void {
+    this.#isDue = false;
+    this.resendParked();
+    this.#releaseFollowers();
+    for (let next = this.#nextWaiter(); next?.state === 'ready'; next = this.#nextWaiter()) {
+      if (this.last !== undefined && (this.#runsAlone(next) || !this.#mayPipeline(next.draft))) break;
+      this.#start(next);
+    }
+    this.#releaseFollowers();
+    if (this.#waiters !== undefined && this.#waiters.last?.draft.bulk === undefined)
+      this.last?.call?.observer?.expedite();
+    if (this.#waiters ?? this.#followers ?? this.parked > 0) {
+      this.parts.watched.add(this);
+      this.parts.fleet.watchDeadlines();
+    } else {
+      this.parts.watched.delete(this);
+      this.release();
+    }
+  }
+
+  #nextWaiter(): Waiter | undefined {
+    while (this.#waiters?.first?.state === 'gone') this.#waiters.shift();
+    if (this.#waiters?.first === undefined) this.#waiters = undefined;
+    return this.#waiters?.first;
+  }
+
+  #releaseFollowers(): void {
+    const { earliest } = this;
+    const isUploading = this.first?.isUpload === true;
+    const isFree = ({ sequence, draft }: Follower) =>
+      sequence <= earliest || (isUploading && draft.opcode === Opcode.GET);
+    for (const follower of this.#takeFollowers(isFree)) follower.proceed();
+  }
+
+  #takeFollowers(isWanted: (follower: Follower) => boolean): Follower[] {
+    const [taken, left]: [Follower[], Follower[]] = [[], []];
+    for (const follower of this.#followers ?? []) (isWanted(follower) ? taken : left).push(follower);
+    this.#followers = left.length > 0 ? left : undefined;
+    return taken;
+  }
+
+  #runsAlone({ steps, draft }: Waiter): boolean {
+    return (steps?.run ?? steps?.madeAs) !== undefined || this.parts.writer.isUpload(draft);
+  }
+
+  #mayPipeline(draft: Draft): boolean {
+    if (draft.bulk === undefined) this.last?.call?.observer?.expedite();
+    const { last } = this;
+    if (last === undefined) return true;
+    if (this.isDisturbed || last.state !== 'sent' || !this.parts.fleet.isOnRoute(last.call as Call, draft.key))
+      return false;
+    return draft.opcode === Opcode.GET || last.admits(draft);
+  }
+
+  #start(waiter: Waiter): void {
+    const { draft, signal, steps, sequence } = waiter;
+    const isInTurn = waiter === this.#nextWaiter();
+    try {
+      if (signal?.aborted) throw abortError(signal);
+      const isAlone = draft.opcode !== Opcode.GET && this.last === undefined;
+      const run = isAlone ? this.#runFrom(waiter) : [];
+      waiter.state = 'gone';
+      draft.deadlineMs = this.#msLeft(waiter);
+      if (this.overwrittenBy > (steps?.madeAs ?? Infinity) && isBlind(draft)) waiter.resolve(undefined);
+      else if (run.length > 1 || this.#runsAlone(waiter)) this.#startAlone(waiter, run);
+      else if (draft.opcode !== Opcode.GET || (isInTurn && this.#mayPipeline(draft)))
+        waiter.resolve(this.#send(draft, sequence));
+      else
+        waiter.resolve(this.first?.isUpload ? this.parts.fleet.issue(draft) : this.#readBehind(draft, sequence, false));
+    } catch (error) {
+      fail(waiter, error as Error);
+    }
+  }
+
+  #send(draft: Draft, sequence: number): Promise<unknown> {
+    // A bulk call's window would take the request out of its place on the connection.
+    if (this.last !== undefined) draft.bulk = undefined;
+    if (draft.opcode === Opcode.GET)
+      return this.last === undefined
+        ? this.parts.fleet.issue(draft)
+        : this.#readBehind(copyOfDraft(draft), sequence, true);
+    const write = this.add(draft, sequence);
+    draft.tracker = write;
+    try {
+      const result = this.parts.writer.issue(draft);
+      // The fleet has refused it without making a call.
+      if (write.call === undefined) write.endWith(result);
+      return result;
+    } catch (error) {
+      write.failed(error as Error);
+      throw error;
+    } finally {
+      draft.tracker = undefined;
+    }
+  }
+
+  /**
+   * Sends a read while earlier writes are open. If they all fail, its response stands: so replicas still answer within
+   * the deadline while a write waits in vain for the leader.
+   */
+  #readBehind(draft: Draft, sequence: number, isPipelined: boolean): Promise<unknown> {
+    const { fleet } = this.parts;
+    const { disturbances, effects } = this;
+    const { call: write, isBlind: isFinal } = this.last ?? {};
+    draft.mayHedge = false;
+    if ((draft.flags & RequestFlag.LEVEL_MASK) === ReadFlag.NEAREST) draft.flags &= ~RequestFlag.LEVEL_MASK;
+    const response = fleet.issue(draft);
+    const call = fleet.sharedReads.last;
+    const settle = (): Promise<unknown> | undefined => {
+      // A write that meets a wrapper may take a second step, and its response may still wait for a quorum.
+      const isBehind = call?.wasAnsweredBy(write?.pipeline) && (isFinal || !hasWrapper(call.responseEncoding));
+      if (isPipelined && isBehind && disturbances === this.disturbances) return undefined;
+      const sinceMs = call === undefined ? fleet.now : call.deadlineAt - draft.deadlineMs;
+      const waited = new Promise((resolve, reject) => {
+        const readAgain = async (): Promise<unknown> =>
+          fleet.issue(Object.assign(draft, { encoding: Purpose.OWN, deadlineMs: this.#msLeft(follower) }));
+        const proceed = (): void => resolve(effects === this.effects ? response : readAgain());
+        const follower = { draft, sequence, sinceMs, proceed, reject };
+        this.follow(follower);
+      });
+      // Replicas must answer in a failover, and a degraded read may lack a write at `one`.
+      const mayLack = call?.hasParts && (this.flags & RequestFlag.LEVEL_MASK) === 0;
+      return mayLack ? waited.catch((error) => (error?.retryable ? response : waited)) : waited;
+    };
+    return response.then(
+      (value) => settle() ?? value,
+      (error) => (error?.retryable ? response : (settle() ?? response)),
+    );
+  }
+
+  /** The waiting writes that one request can stand for, beginning with the first. */
+  #runFrom(first: Waiter): Waiter[] {
+    const waiters = this.#waiters as Fifo<Waiter>;
+    const run = [first];
+    let appendedBytes = 0;
+    let looks = 0;
+    // A read may see later writes. It does so here only if the queue would otherwise fall behind.
+    const isLagging = this.parts.fleet.now - first.sinceMs > first.draft.deadlineMs * LAG_SHARE;
+    for (const waiter of waiters) {
+      const { draft, state, signal } = waiter;
+      if (++looks > RUN_MAX.writes) break;
+      if (waiter === first || state === 'gone') continue;
+      if (draft.opcode === Opcode.APPEND) appendedBytes += (draft.value as string | Uint8Array).length;
+      if (state !== 'ready' || signal?.aborted || appendedBytes > RUN_MAX.appendedBytes) break;
+      if (canCoalesce(first.draft, draft)) run.push(waiter);
+      else if (waiters.peak <= SHORT) break;
+      else if (draft.opcode === Opcode.GET ? !isLagging : !commutes(first.draft, draft)) break;
+    }
+    return run;
+  }
+
+  /** Starts a write behind which nothing is pipelined. */
+  #startAlone({ draft, steps, sequence, resolve }: Waiter, run: readonly Waiter[]): void {
+    const { writer } = this.parts;
+    const write = this.add(draft, sequence);
+    write.isUpload = writer.isUpload(draft);
+    write.madeAs = steps?.madeAs ?? sequence;
+    const issue = async (one: Draft): Promise<unknown> =>
+      steps?.run?.(one.deadlineMs) ?? (write.isUpload ? writer.upload(one) : writer.issue(one));
+    const result = run.length > 1 ? issueRun(run, issue) : issue(draft);
+    write.endWith(result);
+    resolve(result);
+  }
+
+  #deadlineOf({ sinceMs, draft }: Waiter | Follower): number {
+    return Math.max(sinceMs, this.#progressAt) + draft.deadlineMs;
+  }
+
+  /** @throws HengeError if no time is left */
+  #msLeft(waiter: Waiter | Follower): number {
+    const msLeft = Math.ceil(this.parts.fleet.msLeft(this.#deadlineOf(waiter)));
+    if (msLeft <= 0) throw this.#lateError(waiter.draft);
+    return Math.min(msLeft, waiter.draft.deadlineMs);
+  }
+
+  #lateError(request: Pick<Draft, 'opcode' | 'key'>): Error {
+    const isUnreachable = request.key.length > 0 && this.parts.fleet.isInDoubt(request.key);
+    return lateError(request, isUnreachable ? 'UNREACHABLE' : SHARED_FAILURES.find((code) => code === this.#failure));
+  }
+}
+
+/** Whether the write lasts as long as this client needs to send it, rather than until a fixed deadline. */
+const isPacedHere = ({ isUpload, call }: StartedWrite): boolean =>
+  isUpload || (call?.observer !== undefined && call.attempts === 0 && call.observer.wasPaced);
+
+function fail(waiter: Waiter, error: Error): void {
+  waiter.state = 'gone';
+  waiter.reject(error);
+}
+
+/** Resolves to the first write's result, and settles the others. They keep their places if nothing was done. */
+async function issueRun(run: readonly Waiter[], issue: (draft: Draft) => Promise<unknown>): Promise<unknown> {
+  const [first, ...others] = run as [Waiter, ...Waiter[]];
+  const { draft, resultOf } = coalesce(run.map((waiter) => waiter.draft));
+  for (const waiter of others) waiter.state = 'coalesced';
+  let response: unknown;
+  try {
+    response = await issue(draft);
+  } catch (error) {
+    for (const waiter of others) waiter.state = 'ready';
+    if (draft === first.draft || !(error instanceof HengeError)) throw error;
+    if (SIZE_FAILURES.includes(error.code)) return issue(first.draft);
+    if (error.maybeApplied || !error.retryable) for (const waiter of others) fail(waiter, error);
+    throw error;
+  }
+  for (const [at, waiter] of others.entries()) {
+    waiter.state = 'gone';
+    waiter.resolve(NOW.then(() => resultOf(response, at + 1)));
+  }
+  return resultOf(response, 0);
+}

@@ -1,0 +1,39 @@
+/** A call that cannot be sent yet, with a draft of its own. */
+
+import { HengeError } from '../base/errors.js';
+import type { Draft, Reject, Resolve } from '../calls/call.js';
+import { requestError } from '../calls/request-error.js';
+
+/** What a call does besides sending its draft. */
+export interface Steps {
+  /** Completes the draft, side by side with earlier calls. */
+  readonly prepare?: (() => Promise<void>) | undefined;
+  /** Runs instead of the draft, alone on its key. Its requests must be `isUnordered`. */
+  readonly run?: ((deadlineMs: number) => Promise<unknown>) | undefined;
+  /** The sequence that a stream got when it was called. A blind write since then supersedes it. */
+  readonly madeAs?: number | undefined;
+}
+
+export interface Waiter {
+  readonly draft: Draft;
+  readonly sequence: number;
+  readonly signal: AbortSignal | undefined;
+  readonly steps: Steps | undefined;
+  readonly resolve: Resolve;
+  readonly reject: Reject;
+  /** Its deadline counts from here, or from its queue's last progress. */
+  sinceMs: number;
+  /** `coalesced`: the request of an earlier write stands for it. */
+  state: 'preparing' | 'ready' | 'coalesced' | 'gone';
+}
+
+/** Roughly the memory of a waiting request besides its value. */
+const REQUEST_BYTES = 1_024;
+
+export const heldBytesOf = ({ value }: Draft): number =>
+  REQUEST_BYTES + (typeof value === 'object' || typeof value === 'string' ? value.length : 0);
+
+export function lateError(request: Pick<Draft, 'opcode' | 'key'>, code: HengeError['code'] = 'DEADLINE'): Error {
+  const message = "the deadline passed behind this client's earlier calls on the key; the request did not run";
+  return requestError(new HengeError(code, message), request, undefined);
+}
