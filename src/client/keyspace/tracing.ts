@@ -1,6 +1,9 @@
 /**
  * Publishes every call of a keyspace, from start to outcome, on the tracing channel `henge:command` of
  * node:diagnostics_channel. It wraps the operations from outside, so their calls of each other are not published.
+ *
+ * Observing never changes a call. It begins at once with the caller's arguments, an iterator is read only as the call
+ * asks for it, and every result takes one more microtask, so callers continue in the same order.
  */
 
 import { tracingChannel } from 'node:diagnostics_channel';
@@ -8,7 +11,6 @@ import { appNow } from '../base/moment.js';
 import type { Entry } from '../calls/answer.js';
 import type { ReadNote, ReadOutcome } from '../reading/counts.js';
 import type { GetOptions } from '../tags/call-options.js';
-import { entriesOf } from './batches.js';
 import { labelOf } from './labels.js';
 import type { Operations } from './operations.js';
 
@@ -16,7 +18,10 @@ import type { Operations } from './operations.js';
 export interface CommandContext {
   /** The name of the method. */
   readonly command: string;
-  /** How many keys the call names; undefined for `scan`, `clear`, `invalidateTags`, `stamp`, locks and channels. */
+  /**
+   * How many keys the call names; undefined for `scan`, `clear`, `invalidateTags`, `stamp`, locks and channels.
+   * The keys of an iterator are counted as the call reads them.
+   */
   readonly keyCount: number | undefined;
   /** Address of the key's leader; undefined for several keys, and while the topology is unknown. */
   readonly address: string | undefined;
@@ -82,17 +87,15 @@ export function traced(operations: Operations, client: object): Commands {
     const address = typeof key === 'string' || key instanceof Uint8Array ? operations.addressOf(key) : undefined;
     return { command, keyCount, address, namespace, client, startedAt: appNow() };
   };
-  const trace = async (command: Command, [first, ...rest]: unknown[]): Promise<unknown> => {
-    // The keys may come from an iterator, which can be read only once.
-    const isList = KEYS[command] === 'many' && typeof first === 'object' && first !== null;
-    const list = isList ? [...entriesOf(first as Iterable<unknown>)] : undefined;
-    const context = KEYS[command] === 'none' ? contextOf(command) : contextOf(command, list?.length ?? 1, first);
+  const trace = (command: Command, words: unknown[]): Promise<unknown> => {
+    const context = KEYS[command] === 'one' ? contextOf(command, 1, words[0]) : contextOf(command);
+    if (KEYS[command] === 'many') words[0] = counted(words[0], context);
     const method = operations[command] as (...words: unknown[]) => Promise<unknown>;
-    if (READS.has(command) && !(rest.at(-1) as GetOptions | undefined)?.uncounted) {
-      const read = (note: ReadNote) => method.call(operations, list ?? first, ...rest, note);
+    if (READS.has(command) && !(words.at(-1) as GetOptions | undefined)?.uncounted) {
+      const read = (note: ReadNote) => method.call(operations, ...words, note);
       return commandChannel.tracePromise(() => withOutcome(read, context), context);
     }
-    return commandChannel.tracePromise(method, context, operations, list ?? first, ...rest);
+    return commandChannel.tracePromise(method, context, operations, ...words);
   };
   const commands = (Object.keys(KEYS) as Command[]).map((command) => [
     command,
@@ -102,24 +105,46 @@ export function traced(operations: Operations, client: object): Commands {
   return { ...Object.fromEntries(commands), scan };
 }
 
-/** Runs a read, and writes into its context how it has ended. */
-async function withOutcome(read: (note: ReadNote) => Promise<unknown>, context: CommandContext): Promise<unknown> {
-  const note: ReadNote = { nearHits: 0 };
-  const { command, keyCount = 1 } = context;
-  try {
-    const result = await read(note);
-    if (command === 'getMany') {
-      const miss = (result as unknown[]).filter((value) => value === undefined).length;
-      context.outcomes = { hit: keyCount - miss - note.nearHits, nearHit: note.nearHits, miss };
-    } else context.outcome = note.outcome ?? outcomeOf(command, result, note);
-    return result;
-  } catch (error) {
-    if (command === 'getMany') context.outcomes = { failed: keyCount };
-    else context.outcome = 'failed';
-    throw error;
-  } finally {
-    if (note.loadSeconds !== undefined) context.loadSeconds = note.loadSeconds;
+/** Counts the items of a bulk call. Returns them as they are, unless only reading them tells their number. */
+function counted(items: unknown, context: { keyCount: number | undefined }): unknown {
+  context.keyCount = 0;
+  if (typeof items !== 'object' || items === null) return items;
+  if (Array.isArray(items)) context.keyCount = items.length;
+  else if (items instanceof Map || items instanceof Set) context.keyCount = items.size;
+  else if (Symbol.iterator in items) return counting(items as Iterable<unknown>, context);
+  else context.keyCount = Object.keys(items).length;
+  return items;
+}
+
+function* counting(items: Iterable<unknown>, context: { keyCount: number | undefined }): Generator<unknown> {
+  let count = 0;
+  for (const item of items) {
+    context.keyCount = ++count;
+    yield item;
   }
+}
+
+/** Runs a read, and writes into its context how it has ended. Returns the read's own promise. */
+function withOutcome(read: (note: ReadNote) => Promise<unknown>, context: CommandContext): Promise<unknown> {
+  const note: ReadNote = { nearHits: 0 };
+  const ended = (hasFailed: boolean, result?: unknown): void => {
+    const { command, keyCount = 0 } = context;
+    if (note.loadSeconds !== undefined) context.loadSeconds = note.loadSeconds;
+    if (command === 'getMany')
+      context.outcomes = hasFailed ? { failed: keyCount } : outcomesOf(result as unknown[], note);
+    else context.outcome = hasFailed ? 'failed' : (note.outcome ?? outcomeOf(command, result, note));
+  };
+  const reading = read(note);
+  reading.then(
+    (result) => ended(false, result),
+    () => ended(true),
+  );
+  return reading;
+}
+
+function outcomesOf(values: readonly unknown[], { nearHits }: ReadNote): Partial<Record<ReadOutcome, number>> {
+  const miss = values.filter((value) => value === undefined).length;
+  return { hit: values.length - miss - nearHits, nearHit: nearHits, miss };
 }
 
 function outcomeOf(command: string, result: unknown, { nearHits }: ReadNote): ReadOutcome {

@@ -55,7 +55,7 @@ export function instrument(options: InstrumentOptions = {}): () => void {
       attributes: { ...attributes, ...labels, ...detailsOf(call) },
     });
     if (error !== undefined) {
-      span.setStatus({ code: SpanStatusCode.ERROR, message: error instanceof Error ? error.message : String(error) });
+      span.setStatus({ code: SpanStatusCode.ERROR, message: messageOf(error) });
     }
     span.end(startedAt + seconds * 1_000);
   });
@@ -73,6 +73,15 @@ export function instrument(options: InstrumentOptions = {}): () => void {
     stopCalls();
     stopLoads();
   };
+}
+
+/** A loader may throw anything, and an exception in a subscriber would end the process. */
+function messageOf(error: unknown): string {
+  try {
+    return error instanceof Error ? error.message : String(error);
+  } catch {
+    return typeof error;
+  }
 }
 
 function instrumentsIn(provider: MeterProvider) {
