@@ -3,6 +3,7 @@
 import type { ConnectOptions } from '../index.js';
 import { Lookups } from './base/bentocache-lookups.js';
 import { type ClientOrUrl, type ClientSource, type Connection, optionsWithClient } from './base/connection.js';
+import { refuseScope } from './base/settings.js';
 import { connectionOf, namespaceOf, Shelf } from './base/shelf.js';
 import { checkVersion } from './base/versions.js';
 
@@ -70,7 +71,10 @@ function driverOf(connection: Connection, shelf: Shelf, lookups: Lookups, prefix
       await shelf.deleteMany(keys);
       return true;
     },
-    clear: () => shelf.clear(),
+    async clear(scope?: unknown) {
+      refuseScope('clear', scope);
+      await shelf.clear();
+    },
     disconnect: () => connection.close(),
   };
 }

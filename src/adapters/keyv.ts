@@ -3,6 +3,7 @@
 import { EventEmitter } from 'node:events';
 import { HengeError } from '../index.js';
 import type { ClientSource, Connection } from './base/connection.js';
+import { refuseScope } from './base/settings.js';
 import { connectionOf, namespaceOf, Shelf } from './base/shelf.js';
 import { checkVersion, isBefore } from './base/versions.js';
 
@@ -44,7 +45,9 @@ abstract class Store extends Emitter {
     this.once('newListener', () => this.#checkVersion());
   }
 
-  clear(): Promise<void> {
+  clear(): Promise<void>;
+  async clear(scope?: unknown): Promise<void> {
+    refuseScope('clear', scope);
     return this.shelf.clear();
   }
 
@@ -133,7 +136,9 @@ export class KeyvHenge extends Store {
     return this.#orFalse(deleted.then((all) => all.every(Boolean)));
   }
 
-  override async clear(): Promise<void> {
+  override clear(): Promise<void>;
+  override async clear(scope?: unknown): Promise<void> {
+    refuseScope('clear', scope);
     await this.#orFalse(super.clear());
   }
 

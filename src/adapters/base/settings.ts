@@ -18,6 +18,14 @@ export function checkSettings(whose: string, options: unknown, rules: Rules): vo
   }
 }
 
+/** For a method that deletes all keys of a store. A callback or empty options narrow nothing. @throws HengeError */
+export function refuseScope(method: string, scope: unknown): void {
+  if (scope === undefined || scope === null || scope === '*' || typeof scope === 'function') return;
+  const isRecord = Object.prototype.toString.call(scope) === '[object Object]';
+  if (isRecord && Object.values(scope).every((value) => value === undefined)) return;
+  throw new HengeError('INVALID_ARGUMENT', `${method}() deletes all keys of its store, and cannot be narrowed`);
+}
+
 export const NAME: Rules[string] = [(value) => typeof value === 'string' && value !== '', 'a text'];
 export const BOOLEAN: Rules[string] = [(value) => typeof value === 'boolean', 'true or false'];
 

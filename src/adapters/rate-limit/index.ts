@@ -1,7 +1,7 @@
 /** `henge/rate-limit`: stores for express-rate-limit, @fastify/rate-limit and @nestjs/throttler. It imports none. */
 import { HengeError } from '../../index.js';
 import type { ClientSource, Connection } from '../base/connection.js';
-import { checkSettings, milliseconds } from '../base/settings.js';
+import { checkSettings, milliseconds, refuseScope } from '../base/settings.js';
 import { checkVersion } from '../base/versions.js';
 import { Counters, type Hits } from './counters.js';
 import { checkOptions, connect, type RateLimitOptions } from './options.js';
@@ -68,8 +68,12 @@ export class HengeRateLimitStore {
   }
 
   /** Resets this limiter's counters. It scans the cluster. */
-  resetAll(): Promise<void> {
-    return droppable(async () => this.#initialized().counters.resetAll());
+  resetAll(): Promise<void>;
+  resetAll(scope?: unknown): Promise<void> {
+    return droppable(async () => {
+      refuseScope('resetAll', scope);
+      await this.#initialized().counters.resetAll();
+    });
   }
 
   /** Waits for the calls that are under way, and closes the client if the store made it. */

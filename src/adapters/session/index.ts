@@ -4,7 +4,7 @@
  */
 import { HengeError, type Keyspace } from '../../index.js';
 import { type ClientSource, Connection } from '../base/connection.js';
-import { BOOLEAN, checkSettings, milliseconds, NAME } from '../base/settings.js';
+import { BOOLEAN, checkSettings, milliseconds, NAME, refuseScope } from '../base/settings.js';
 import { checkVersion } from '../base/versions.js';
 import { Warnings } from '../base/warnings.js';
 import { areAlike, cookieOf, expiryOf, hasData, type SessionData } from './cookies.js';
@@ -153,7 +153,11 @@ export class HengeSessionStore extends Emitter {
 
   /** Logs everybody out. */
   clear(callback?: SessionCallback): Promise<void> {
-    return this.#run(callback, (records) => records.clear());
+    const clear = async (): Promise<void> => {
+      refuseScope('clear', callback);
+      await this.#call((records) => records.clear());
+    };
+    return report(typeof callback === 'function' ? callback : undefined, clear());
   }
 
   /** Waits for the calls that are under way, and closes the client if the store made it. */

@@ -1,6 +1,7 @@
 /**
  * The methods on the keys of a cluster, or of a namespace, which is a key prefix. This file has their types and their
- * documentation. operations.ts does the work, within tracing.ts while somebody listens.
+ * documentation. operations.ts does the work, within tracing.ts while somebody listens. Destructive methods
+ * take one argument more than their types show, so that narrowing.ts can refuse it.
  */
 
 import type { Version } from '../../protocol/index.js';
@@ -40,6 +41,7 @@ import type { Stamp } from '../tags/options.js';
 import type { KeyEvent } from '../watch/watch.js';
 import { inBulk, type ValuesByKey } from './batches.js';
 import { CLOSED } from './closed.js';
+import { refusalOf, scanRefusalOf } from './narrowing.js';
 import { Operations, type Parts } from './operations.js';
 import { type Commands, commandChannel, traced, traceSubscribe } from './tracing.js';
 
@@ -173,6 +175,11 @@ export class Keyspace<V = unknown> {
   setMany(entries: Iterable<readonly [Key, V, SetOptions?]>, options?: SetOptions): Promise<void>;
   setMany(entries: ValuesByKey<V>, options?: SetOptions): Promise<void>;
   setMany(entries: Iterable<readonly [Key, V, SetOptions?]> | ValuesByKey<V>, options?: SetOptions): Promise<void> {
+    if (isAsynchronous(entries)) {
+      return Promise.reject(
+        wrongArgument('setMany takes no promise, stream or async iterator: await its entries first'),
+      );
+    }
     return this.#calls.setMany(entries, options);
   }
 
@@ -180,23 +187,27 @@ export class Keyspace<V = unknown> {
    * Deletes the key and resolves to its value. If several callers take a key at the same time, only one gets the value;
    * the others get undefined.
    */
-  take<T extends V = V>(key: Key, options?: WriteOptions): Promise<T | (unknown extends V ? never : V) | undefined> {
-    return this.#calls.take<T>(key, options);
+  take<T extends V = V>(key: Key, options?: WriteOptions): Promise<T | (unknown extends V ? never : V) | undefined>;
+  take(key: Key, options?: WriteOptions, surplus?: unknown): Promise<unknown> {
+    return refusalOf('take', options, surplus) ?? this.#calls.take(key, options);
   }
 
   /** Deletes the key, and resolves to whether it existed (with `ifVersion`: in that version). */
-  delete(key: Key, options?: DeleteOptions): Promise<boolean> {
-    return this.#calls.delete(key, options);
+  delete(key: Key, options?: DeleteOptions): Promise<boolean>;
+  delete(key: Key, options?: DeleteOptions, surplus?: unknown): Promise<boolean> {
+    return refusalOf('delete', options, surplus) ?? this.#calls.delete(key, options);
   }
 
   /** Deletes the keys, and resolves to how many of them existed. */
-  deleteMany(keys: Iterable<Key>, options?: WriteOptions): Promise<number> {
-    return this.#calls.deleteMany(keys, options);
+  deleteMany(keys: Iterable<Key>, options?: WriteOptions): Promise<number>;
+  deleteMany(keys: Iterable<Key>, options?: WriteOptions, surplus?: unknown): Promise<number> {
+    return refusalOf('deleteMany', options, surplus) ?? this.#calls.deleteMany(keys, options);
   }
 
   /** Sets a new time to live (0: the item never expires, and is not protected). Resolves to false if it is missing. */
-  touch(key: Key, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
-    return this.#calls.touch(key, ttl, options);
+  touch(key: Key, ttl: Ttl, options?: WriteOptions): Promise<boolean>;
+  touch(key: Key, ttl: Ttl, options?: WriteOptions, surplus?: unknown): Promise<boolean> {
+    return refusalOf('touch', options, surplus) ?? this.#calls.touch(key, ttl, options);
   }
 
   /** @internal For adapters: `touch`, if the item meets the condition. An older node makes it fail with UNSUPPORTED. */
@@ -205,8 +216,9 @@ export class Keyspace<V = unknown> {
   }
 
   /** Sets a new time to live for all keys, and resolves to how many of them existed. */
-  touchMany(keys: Iterable<Key>, ttl: Ttl, options?: WriteOptions): Promise<number> {
-    return this.#calls.touchMany(keys, ttl, options);
+  touchMany(keys: Iterable<Key>, ttl: Ttl, options?: WriteOptions): Promise<number>;
+  touchMany(keys: Iterable<Key>, ttl: Ttl, options?: WriteOptions, surplus?: unknown): Promise<number> {
+    return refusalOf('touchMany', options, surplus) ?? this.#calls.touchMany(keys, ttl, options);
   }
 
   /**
@@ -267,8 +279,9 @@ export class Keyspace<V = unknown> {
    * Ends all values that have one of the tags in this namespace, in constant time: also those that are being loaded.
    * If the call fails, the client keeps trying, and meanwhile treats the tags as invalidated.
    */
-  invalidateTags(tags: string | readonly string[], options?: InvalidateOptions): Promise<void> {
-    return this.#calls.invalidateTags(tags, options);
+  invalidateTags(tags: string | readonly string[], options?: InvalidateOptions): Promise<void>;
+  invalidateTags(tags: string | readonly string[], options?: InvalidateOptions, surplus?: unknown): Promise<void> {
+    return refusalOf('invalidateTags', options, surplus) ?? this.#calls.invalidateTags(tags, options);
   }
 
   /**
@@ -309,16 +322,17 @@ export class Keyspace<V = unknown> {
    */
   scan(options?: ScanOptions & { values?: false | undefined }): AsyncGenerator<FoundKey, void, undefined>;
   scan<T extends V = V>(options: ScanOptions & { values: true }): AsyncGenerator<[FoundKey, T], void, undefined>;
-  scan(options?: ScanOptions): AsyncGenerator<FoundKey | [FoundKey, unknown], void, undefined> {
-    return this.#calls.scan(options);
+  scan(options?: ScanOptions, surplus?: unknown): AsyncGenerator<FoundKey | [FoundKey, unknown], void, undefined> {
+    return scanRefusalOf(options, surplus) ?? this.#calls.scan(options);
   }
 
   /**
    * Deletes every key (of the namespace), with the promise of a delete at the level `ack`; resolves to how many there
    * were. A key that is written meanwhile may stay.
    */
-  clear(options?: WriteOptions): Promise<number> {
-    return this.#calls.clear(options);
+  clear(options?: WriteOptions): Promise<number>;
+  clear(options?: WriteOptions, surplus?: unknown): Promise<number> {
+    return refusalOf('clear', options, surplus) ?? this.#calls.clear(options);
   }
 
   /**
@@ -348,4 +362,10 @@ export class Keyspace<V = unknown> {
     if (commandChannel.hasSubscribers) traceSubscribe(subscription.standing(), this.#client);
     return subscription;
   }
+}
+
+/** Such an object would pass for a record, and its internal state for the entries. */
+function isAsynchronous(entries: unknown): boolean {
+  if (typeof entries !== 'object' || entries === null || Symbol.iterator in entries) return false;
+  return Symbol.asyncIterator in entries || typeof Reflect.get(entries, 'then') === 'function';
 }
