@@ -89,3 +89,21 @@ test('a hundred callers at once are all served', async () => {
   ]);
   expect(new Set((await Promise.all(callers)).flat())).toEqual(new Set([204, 200]));
 });
+
+test('a write is refused if a parameter was meant to narrow it', async () => {
+  await ask('PUT', 'narrowed', {}, 'kept');
+  for (const query of ['ifVersion=1', 'if-match=1', 'namespace=user', 'dry-run']) {
+    expect(await ask('DELETE', `narrowed?${query}`)).toMatchObject({ status: 400 });
+    expect(await ask('PUT', `narrowed?${query}`, {}, 'other')).toMatchObject({ status: 400 });
+  }
+  expect(await ask('GET', 'narrowed')).toMatchObject({ text: 'kept' });
+  expect(await ask('DELETE', 'narrowed?v=1&dry-run=false')).toMatchObject({ status: 204 });
+});
+
+test.each(['members/x/drain?dry-run', 'members/x/remove?dryRun=1', 'rebalance/cancel?member=x'])(
+  "an operator's command is refused if a parameter was meant to narrow it: %s",
+  async (path) => {
+    const response = await fetch(`${node.http}/v1/${path}`, { method: 'POST', headers: { 'x-henge-operator': '1' } });
+    expect([response.status, await response.text()]).toEqual([400, expect.stringContaining('nothing was changed')]);
+  },
+);

@@ -8,6 +8,7 @@
 import type { OperatorCommand } from '../../cluster/index.js';
 import { contentOf, readBody } from '../../system/body.js';
 import { checkRight, type HttpCall } from './gate.js';
+import { refuseNarrowing } from './narrowing.js';
 import { HttpError } from './respond.js';
 
 const OPERATOR_HEADER = 'x-henge-operator';
@@ -22,6 +23,8 @@ export async function readCommand(call: HttpCall): Promise<OperatorCommand> {
   if (!MEMBER_PATH.test(path) && !REBALANCE_PATH.test(path)) throw new HttpError(404, `there is nothing at ${path}`);
   checkOperator(call);
   const command = await commandOf(call);
+  // A plan changes nothing, and a balance has checked its whole query.
+  if (command.kind !== 'plan' && command.kind !== 'balance') refuseNarrowing(call.query, 'cluster');
   call.request.resume();
   checkRight(await call.admit(), 'admin');
   return command;

@@ -12,6 +12,7 @@ import { HengeError, type HengeErrorCode } from '../../../client/index.js';
 import { OwnClient, type OwnSide } from '../../ipc/own-client.js';
 import type { Budget, Budgets } from '../budget.js';
 import { checkRight, type HttpCall } from '../gate.js';
+import { refuseNarrowing } from '../narrowing.js';
 import { HttpError } from '../respond.js';
 import { Calls } from './calls.js';
 import { DEADLINE_MS, findItem } from './item.js';
@@ -79,6 +80,7 @@ export class CacheRoute {
     }
     checkRight(caller, method === 'GET' ? 'read' : 'write', key);
     if (query.size > 0 && [...query.keys()].some((name) => name !== 'ttl')) {
+      if (method !== 'GET') refuseNarrowing(query, 'key');
       response.setHeader('warning', '299 henge "parameters other than ttl are ignored, and deprecated"');
     }
     if (method === 'PUT' && request.headers['content-range'] !== undefined) {
