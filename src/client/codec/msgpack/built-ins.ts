@@ -13,6 +13,16 @@ export type ObjectKind = 'plain' | 'instance' | 'view' | 'Date' | 'Map' | 'Set' 
 const PRIVATE_FIELD =
   /\.#[\p{ID_Start}_$]|[\n;{]\s*#[\p{ID_Start}_$][\w$]*\s*[=;}]|_class_?private_?field|__private[GA]/iu;
 
+const SOURCE_REFUSALS = {
+  promise: 'a promise cannot be stored: await it first',
+  stream: 'a stream cannot be stored as a value: use setStream, or read it into a Buffer first',
+  body: 'a Blob, Request or Response cannot be stored: pass its stream to setStream, or read it into a Buffer first',
+  iterator: 'an iterator cannot be stored: read it into an array first, or use setStream if it yields bytes',
+};
+
+/** Objects that deliver data later. Their properties are only their internal state. */
+type SourceKind = keyof typeof SOURCE_REFUSALS;
+
 export function isPlainObject(value: unknown): value is Record<string, unknown> {
   if (typeof value !== 'object' || value === null) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
@@ -48,16 +58,27 @@ export function hasToJson(value: object, kind: ObjectKind): value is { toJSON():
 
 /** @throws HengeError INVALID_ARGUMENT for an instance whose content is not in its properties */
 export function checkContent(value: object): void {
-  if (Symbol.toStringTag in value && types.isPromise(value)) {
-    throw wrongArgument('a promise cannot be stored: await it first');
-  }
   const tag = tagOf(value);
+  const source = sourceKindOf(value, tag);
+  if (source !== undefined) throw wrongArgument(SOURCE_REFUSALS[source]);
   const isBoxed = tag === 'String';
   if (!isBoxed && Object.values(value).some((item) => typeof item !== 'function')) return;
   if (tag === 'Object' && !hasHiddenContent(value)) return;
   const name = tag === 'Object' ? `an instance of ${value.constructor?.name || 'a class'}` : tag;
   const remedy = 'give it a toJSON, or register its class in the option classes';
   throw wrongArgument(`${name} cannot be stored: it has no properties that could be read; ${remedy}`);
+}
+
+/** Goes by methods, since libraries have streams and promises of their own. */
+function sourceKindOf(value: object, tag: string): SourceKind | undefined {
+  const members = value as Record<string, unknown>;
+  if (typeof members.then === 'function') return 'promise';
+  if (typeof members.pipe === 'function' && typeof members.on === 'function') return 'stream';
+  if (typeof members.next === 'function' && Symbol.asyncIterator in value) return 'iterator';
+  if (tag === 'Object') return undefined;
+  if (/^(Readable|Writable|Transform)Stream$/.test(tag)) return 'stream';
+  if (typeof members.arrayBuffer === 'function') return 'body';
+  return /Iterator|Generator/.test(tag) ? 'iterator' : undefined;
 }
 
 function hasHiddenContent(value: object): boolean {
