@@ -24,6 +24,9 @@ export function reservedKey(owner: Key, name: string): Key {
   return joinKeys(owner, MARK + name);
 }
 
+/** Every key of a lock contains this, and no other key does. */
+export const LOCK_MARK = reservedKey('', 'lock{');
+
 /** A copy of the key, or of its owner if it is reserved. Chunks may have a first mark in their hash tag. */
 export function ownerOf(key: Key): Buffer {
   const text = Buffer.from(key).toString('latin1');

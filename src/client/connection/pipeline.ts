@@ -38,6 +38,7 @@ import { Vitals } from './health.js';
 import type { ConnectionSettings } from './options.js';
 import { PendingCalls } from './pending.js';
 import { REPORT_ID, ReadReports } from './read-reports.js';
+import { isRenewal, type UnsentRenewal } from './renewal.js';
 
 /** Writes to the node, in order. The connection calls `written` when the kernel has everything. */
 export type Transport = (parts: readonly Buffer[]) => void;
@@ -104,6 +105,10 @@ export class Pipeline implements FrameSink {
   /** The node has not responded since the last write, and no call is in a hurry. */
   #mayGather = false;
   #isTurnEndScheduled = false;
+  /** The renewals in the batch. They wait for no turn of the event loop. */
+  #renewals: Map<Call, UnsentRenewal> | undefined;
+  /** The batch waits until this process has read its sockets. */
+  #isLooking = false;
 
   #transport: Transport | undefined;
   /** When the last batch was flushed. */
@@ -169,9 +174,15 @@ export class Pipeline implements FrameSink {
     const promise = new Promise<unknown>(capture);
     const call = new Call(draft, this.#clockMs + draft.deadlineMs, chunk, lastResolve, lastReject);
     this.#commit(call, id, bytes);
+    if (isRenewal(draft)) this.#renewals = (this.#renewals ?? new Map()).set(call, { result: promise });
     shared?.add(call);
     if (begun !== undefined) begun(call);
     return promise;
+  }
+
+  /** Calls `run` right before the renewal with this result is first written; never if it goes another way. */
+  beforeRenewal(result: Promise<unknown>, run: () => void): void {
+    for (const renewal of this.#renewals?.values() ?? []) if (renewal.result === result) renewal.beforeWrite = run;
   }
 
   /** Takes a call whose frame was already written, for this node or another one. The call fails if there is no room. */
@@ -258,18 +269,20 @@ export class Pipeline implements FrameSink {
     if (!this.#hasUnsent) return;
     const nowMs = this.#readClock();
     const transport = this.#transport;
-    if (transport === undefined || this.#isWriting || this.isHeldBack) {
+    const mayWait = this.#renewals === undefined;
+    if (transport === undefined || this.#isWriting || this.isHeldBack || (this.#isLooking && mayWait)) {
       this.#isBatchOld = true;
       return;
     }
     const isIdle = nowMs - this.#flushedAt >= UNREAD_MS_MAX;
-    if (this.#mayGather && !isIdle && this.#batchBytes < UPLOAD_BYTES_MIN) {
+    if (this.#mayGather && mayWait && !isIdle && this.#batchBytes < UPLOAD_BYTES_MIN) {
       if (!this.#isTurnEndScheduled) turns.setImmediate(this.#endTurn);
       this.#isTurnEndScheduled = true;
       return;
     }
     this.#flushedAt = nowMs;
-    if (isIdle) this.#lookFirst(transport);
+    if (isIdle && !this.#isLooking) this.#lookFirst(transport);
+    if (this.#isLooking) this.#writeRenewals(transport);
     else this.#write(transport);
   }
 
@@ -279,7 +292,9 @@ export class Pipeline implements FrameSink {
     this.flush();
   };
 
-  #write(transport: Transport): void {
+  #write(transport: Transport, renewals = this.#renewals): void {
+    if (renewals !== undefined) for (const { beforeWrite } of renewals.values()) beforeWrite?.();
+    this.#renewals = undefined;
     if (this.gate.refuse() || this.#isBatchOld) this.#rewrite();
     this.gate.forget();
     if (!this.#hasUnsent) return;
@@ -299,14 +314,24 @@ export class Pipeline implements FrameSink {
     transport(parts);
   }
 
+  /** Writes only the renewals of the batch. The other calls stay in it, in their order. */
+  #writeRenewals(transport: Transport): void {
+    const renewals = this.#renewals;
+    if (renewals === undefined) return;
+    const calls = this.waiting(false).every((call) => renewals.has(call)) ? [] : this.withdraw();
+    for (const call of calls) if (renewals.has(call)) this.#admit(call);
+    this.#write(transport, renewals);
+    for (const call of calls) if (!renewals.has(call)) this.#admit(call);
+  }
+
   /** Lets this process read its sockets once, however long that takes, and then writes the batch. */
   #lookFirst(transport: Transport): void {
-    this.#isWriting = true;
+    this.#isLooking = true;
     const write = (): void => {
       if (this.#transport !== transport) return;
       this.#flushedAt = this.#readClock();
-      this.#isWriting = false;
-      if (this.#hasUnsent && !this.isHeldBack) this.#write(transport);
+      this.#isLooking = false;
+      if (this.#hasUnsent && !this.#isWriting && !this.isHeldBack) this.#write(transport);
     };
     // The first turn may still belong to the one that was paused. Before the second one ends, sockets are polled again.
     turns.setImmediate(() => (this.deadlines.unreadMs < UNREAD_MS_MAX ? write() : turns.setImmediate(write)));
@@ -330,6 +355,7 @@ export class Pipeline implements FrameSink {
   /** A connection is ready: the node has greeted, and no request has been written yet. */
   attach(transport: Transport): void {
     this.#transport = transport;
+    this.#isLooking = false;
     this.#isWriting = false;
     this.#mayGather = false;
     this.isHeldBack = false;
@@ -351,6 +377,7 @@ export class Pipeline implements FrameSink {
 
   /** Removes and returns the calls that were never handed to a connection. */
   withdraw(): Call[] {
+    this.#renewals = undefined;
     const calls = this.#take(false);
     this.#dropBatch();
     return calls;
@@ -409,6 +436,7 @@ export class Pipeline implements FrameSink {
       if (!this.isOverdue(call.deadlineAt, call.isPostponed)) continue;
       const isUnsent = this.isUnsent(call);
       call.fail(deadlineError(call, isUnsent, this.lostBy));
+      this.#renewals?.delete(call);
       isBatchThinner ||= isUnsent;
       if (!isUnsent && (!isBehind || this.isHeldBack)) this.vitals.timedOut();
     }
@@ -530,7 +558,7 @@ export class Pipeline implements FrameSink {
     const calls = this.#take(false);
     this.#dropBatch();
     for (const call of calls) this.#admit(call);
-    this.#isBatchOld = this.#transport === undefined || this.#isWriting;
+    this.#isBatchOld = this.#transport === undefined || this.#isWriting || this.#isLooking;
   }
 
   #dropBatch(): void {

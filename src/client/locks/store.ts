@@ -6,15 +6,14 @@
 import { Encoding, Opcode, Purpose, RequestFlag, type Status, type Version } from '../../protocol/index.js';
 import { slotOf } from '../../ring/index.js';
 import { HengeError } from '../base/errors.js';
-import { reservedKey } from '../base/reserved.js';
+import { LOCK_MARK } from '../base/reserved.js';
 import type { Entry } from '../calls/answer.js';
 import { AnswerKind, Draft } from '../calls/call.js';
 import { putCreateOptions, putSetOptions, putTtl, putVersion, TTL_AT } from '../calls/extras.js';
 import { type AckLevel, ackFlags, type ReadLevel, readFlags, type StoreOptions } from '../calls/options.js';
 import type { Fleet } from '../routing/fleet.js';
 
-/** Every key of a lock contains this, and no other key does. */
-export const LOCK_MARK = reservedKey('', 'lock{');
+export { LOCK_MARK };
 
 /** Follows the lock's key in the key of its queue. */
 export const QUEUE_SUFFIX = ':queue';
@@ -77,6 +76,12 @@ export class LockStore {
     if (ifVersion === undefined) draft.flags |= RequestFlag.IF_ABSENT;
     else putVersion(draft, ifVersion);
     return this.#issue();
+  }
+
+  /** See Pipeline.beforeRenewal. */
+  beforeRenewal(key: string, result: Promise<unknown>, run: () => void): void {
+    const leader = this.fleet.leaderOf(key);
+    if (leader !== undefined) this.fleet.linkNamed(leader)?.pipeline.beforeRenewal(result, run);
   }
 
   async read(key: string, level: ReadLevel = 'primary'): Promise<Entry<string> | undefined> {

@@ -15,7 +15,7 @@
 import { byteList, Feature, Limit, Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { closedError, HengeError } from '../base/errors.js';
 import { appNow, type Moment, momentAt } from '../base/moment.js';
-import { clearInterval, setInterval } from '../base/timers.js';
+import { clearInterval, performance, setInterval } from '../base/timers.js';
 import { rawDraft } from '../calls/call.js';
 import type { NodeLink } from '../connection/link.js';
 
@@ -187,6 +187,7 @@ export class Watches implements Watchable {
     const list = this.#lists;
     const { ends } = standing;
     const askedAt = momentAt(appNow());
+    const nextAt = performance.now() + ASK_EVERY_MS;
     standing.isAsked = true;
     try {
       const prefixes = hasSharedBells(link) ? this.#list : this.#listWithoutSharedBell;
@@ -204,7 +205,9 @@ export class Watches implements Watchable {
     }
     standing.isAsked = false;
     this.#judge(false);
-    if (standing.ends !== ends || (standing.list !== 0 && standing.list !== this.#lists)) this.#ask(link);
+    // The timer has skipped this node meanwhile. In a process that computes, its next run is a whole pause away.
+    const isDue = this.#watchers.size > 0 && performance.now() >= nextAt;
+    if (standing.ends !== ends || (standing.list !== 0 && (isDue || standing.list !== this.#lists))) this.#ask(link);
   }
 
   #judge(isNews: boolean): void {

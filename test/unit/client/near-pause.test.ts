@@ -1,6 +1,7 @@
 /** A near cache whose process was paused, or whose node fell silent, serves no value that may have changed. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Henge } from '../../../src/client/index.js';
+import { Watches } from '../../../src/client/routing/watches.js';
 import { Opcode, Status } from '../../../src/protocol/index.js';
 import { PORT, ReferenceServer } from '../../support/client-server.js';
 import { pass, until, useSteadyTime } from '../../support/steady-time.js';
@@ -73,4 +74,15 @@ it('still hits after it was idle', async () => {
   const asked = server.count(Opcode.WATCH);
   while (server.count(Opcode.WATCH) < asked + 5) await pass(50);
   expect(await isHit('key')).toBe(true);
+});
+
+it('asks again at once if a confirmation is read after the next one was due', async () => {
+  const append = vi.fn(() => new Promise(() => undefined)).mockResolvedValueOnce(CONFIRMED);
+  const watches = new Watches();
+  watches.look(1, [{ isUp: true, greetings: 1, pipeline: { append } } as never]);
+  watches.add({ prefixes: [Buffer.from('k')], happened: vi.fn(), gap: vi.fn(), blocked: vi.fn(), ended: vi.fn() });
+  vi.advanceTimersByTime(600);
+  await Promise.resolve();
+  watches.close();
+  expect(append).toHaveBeenCalledTimes(2);
 });

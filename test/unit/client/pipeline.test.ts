@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { Deadlines } from '../../../src/client/base/deadlines.js';
-import { Draft } from '../../../src/client/calls/call.js';
+import { Draft, rawDraft } from '../../../src/client/calls/call.js';
 import { Pipeline } from '../../../src/client/connection/pipeline.js';
 import { Opcode, responseFrame, Status } from '../../../src/protocol/index.js';
 
@@ -117,6 +117,32 @@ it('reads its socket before it writes after a pause, even if bytes from before t
   await turn();
   await turn();
   expect(written).toHaveLength(1);
+});
+
+it('writes renewals at once after a pause, while other requests wait until the socket is read', async () => {
+  const text = (): string => Buffer.concat(written).toString();
+  nowMs += PAUSE_MS;
+  for (const name of ['first', 'second']) {
+    void read(`city:${name}`);
+    void pipeline.append(rawDraft(Opcode.WATCH, DEADLINE_MS, Buffer.from(`watch:${name}`)));
+    await flushed();
+    pipeline.written();
+  }
+  expect(text()).toMatch(/watch:first.*watch:second/s);
+  expect(text()).not.toContain('city');
+  await expect.poll(text).toMatch(/city:first.*city:second/s);
+});
+
+it('tells when a renewal leaves that had to wait for the connection', async () => {
+  void read('city:3');
+  await flushed();
+  const writesBefore: number[] = [];
+  const renewal = pipeline.append(rawDraft(Opcode.WATCH, DEADLINE_MS, Buffer.from('watch')));
+  pipeline.beforeRenewal(renewal, () => writesBefore.push(written.length));
+  await flushed();
+  expect(writesBefore).toEqual([]);
+  pipeline.written();
+  expect([writesBefore, written.length]).toEqual([[1], 2]);
 });
 
 it('sends requests even if every turn of the event loop is slow', async () => {
