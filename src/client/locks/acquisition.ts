@@ -17,7 +17,7 @@ import type { LockKeyWrite, LockStore } from './store.js';
  * The share of the time to live that a holder counts on. A store's clock runs up to a tenth fast while it follows its
  * machine's clock. The rest is for late timers, and for the error with which replicas convert the moment of expiry.
  */
-const TRUSTED_SHARE = 0.8;
+export const TRUSTED_SHARE = 0.8;
 /** A write gets this share of the time to live at most, so that one lost request does not cost the lock. */
 const WRITE_SHARE = 0.3;
 /** The epoch is the first part of a version. */
@@ -142,7 +142,13 @@ export class Acquisition {
     const { store } = this.parts;
     if (store.fleet.topology === undefined) await store.fleet.known(store.deadlineMs);
     const writing = store.setLock(this.key, this.#beginWrite(token), ifVersion);
+    let sentAt = this.#sentAt;
+    // TLS takes one write in each turn of the event loop, so a renewal may leave a whole pause later.
+    store.beforeRenewal(this.key, writing, () => {
+      sentAt = this.parts.leaseClock.now();
+    });
     const version = await writing.catch((error) => this.#failed(error));
+    this.#sentAt = sentAt;
     return version === undefined ? undefined : this.#grantOf(version);
   }
 

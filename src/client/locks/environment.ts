@@ -6,6 +6,8 @@ import { clearTimeout, performance, setTimeout } from '../base/timers.js';
 
 /** A monotonic clock with its timers. */
 export interface Clock {
+  /** A test moves this clock, and expects the effects at once. */
+  readonly isManual?: boolean;
   now(): number;
   /** Returns a function that cancels the timer. `keepsProcess`, the default: the timer keeps the process alive. */
   after(ms: number, run: () => void, keepsProcess?: boolean): () => void;

@@ -8,12 +8,17 @@
 
 import { setMaxListeners } from 'node:events';
 import type { Version } from '../../protocol/index.js';
+import { afterReading } from '../base/clock.js';
 import { HengeError } from '../base/errors.js';
-import type { Acquisition, Grant } from './acquisition.js';
+import { turns } from '../base/timers.js';
+import { type Acquisition, type Grant, TRUSTED_SHARE } from './acquisition.js';
 import type { Clock, LockEnvironment } from './environment.js';
 
-/** The share of the time to live after which a lock is renewed. */
-const RENEW_SHARE = 0.25;
+/**
+ * The share of the time to live after which a lock is renewed. Two pauses of a third may follow before a timer runs,
+ * one after I/O and one after setImmediate. The sum must stay below TRUSTED_SHARE.
+ */
+const RENEW_SHARE = 0.125;
 const RETRY_MS = 25;
 /** Shorter than the restart of a node, and than the fastest failover (docs/internals/replication.md, rule 27). */
 const DOUBT_MS = 100;
@@ -39,6 +44,10 @@ export class LockLease {
   /** Undefined while a renewal is under way. */
   #cancelRenewal: (() => void) | undefined;
   #lastError: unknown;
+  /** When the last acknowledged write was sent. */
+  #grantedAt = 0;
+  /** The time until which the renewal under way makes the lock safe, if it succeeds. */
+  #askedUntil = Number.NEGATIVE_INFINITY;
   #isOver = false;
   #keepsProcess = true;
   #released: Promise<boolean> | undefined;
@@ -89,6 +98,21 @@ export class LockLease {
 
   /** Resolves to whether the lock was held until now. */
   release(): Promise<boolean> {
+    if (!this.#mayHaveUnreadGrant || this.parts.leaseClock.now() < this.#safeUntil) return this.#release();
+    return new Promise((resolve) => afterReading(() => resolve(this.#release())));
+  }
+
+  /**
+   * Whether a renewal may have been acknowledged while this process was paused. Then the sockets are read before the
+   * lock is given up. Without pauses, a renewal fails at its deadline long before the lock's time is over.
+   */
+  get #mayHaveUnreadGrant(): boolean {
+    if (this.#isOver || this.#lastError !== undefined || this.#doubtedAt >= this.#grantedAt) return false;
+    const { leaseClock } = this.parts;
+    return this.#cancelRenewal === undefined && !leaseClock.isManual && leaseClock.now() < this.#askedUntil;
+  }
+
+  #release(): Promise<boolean> {
     // After a pause, the holder's code may run before the timer.
     if (this.parts.leaseClock.now() >= this.#safeUntil) this.#expire();
     this.end();
@@ -128,7 +152,11 @@ export class LockLease {
     this.#safeUntil = safeUntil;
     this.#cancelExpiry?.();
     this.#cancelExpiry = undefined;
-    this.#renewAfter(leaseClock, Math.max(0, sentAt + this.acquisition.ttlMs * RENEW_SHARE - leaseClock.now()));
+    this.#grantedAt = sentAt;
+    const dueInMs = sentAt + this.acquisition.ttlMs * RENEW_SHARE - leaseClock.now();
+    // Even a timer of 0 ms would wait for the holder's next pause to end.
+    if (dueInMs > 0) this.#renewAfter(leaseClock, dueInMs);
+    else void this.#renew();
   }
 
   #expireAt(safeUntil: number): void {
@@ -137,7 +165,7 @@ export class LockLease {
     this.#cancelExpiry?.();
     this.#cancelExpiry = leaseClock.after(
       Math.max(0, safeUntil - leaseClock.now()),
-      () => this.#expire(),
+      () => this.#expireUnlessRenewed(),
       this.#keepsProcess,
     );
   }
@@ -151,6 +179,7 @@ export class LockLease {
     this.#cancelRenewal = undefined;
     if (this.parts.leaseClock.now() >= this.#safeUntil) return this.#expire();
     if (this.#cancelExpiry === undefined) this.#expireAt(this.#safeUntil);
+    this.#askedUntil = this.parts.leaseClock.now() + this.acquisition.ttlMs * TRUSTED_SHARE;
     try {
       const grant = await this.acquisition.renew(this.token);
       if (grant === undefined) this.end(this.#gone());
@@ -160,6 +189,12 @@ export class LockLease {
       this.#lastError = error;
       this.#renewAfter(this.parts.clock, RETRY_MS);
     }
+  }
+
+  #expireUnlessRenewed(): void {
+    const safeUntil = this.#safeUntil;
+    if (this.#mayHaveUnreadGrant) turns.setImmediate(() => this.#safeUntil > safeUntil || this.#expire());
+    else this.#expire();
   }
 
   #expire(): void {

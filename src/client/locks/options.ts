@@ -62,7 +62,7 @@ const NAME_BYTES_MAX = 1_024;
 const UTF8_BYTES_MAX = 3;
 const NAMES: Readonly<Record<keyof LockOptions, true>> = { ttl: true, wait: true, signal: true, waitUntil: true };
 
-/** A holder bears an outage of 55 % of its time to live: by default, more than one and a half failovers. */
+/** A holder bears an outage of two thirds of its time to live: by default, two failovers. */
 export const defaultLockTtlMs = (failoverMs: number): number => 3 * failoverMs;
 
 /** The checked options of a call. The default times follow the cluster, which a new client does not know yet. */

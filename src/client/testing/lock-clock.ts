@@ -9,6 +9,7 @@ interface Timer {
 }
 
 export class LockClock implements Clock {
+  readonly isManual = true;
   readonly #timers = new Set<Timer>();
   #passedMs = 0;
   /** Undefined while the clock stands still. */
