@@ -311,7 +311,6 @@ export class Henge extends Keyspace implements AsyncDisposable {
    * @throws HengeError INVALID_ARGUMENT
    */
   async health(options: Pick<CallOptions, 'deadlineMs'> = {}): Promise<Health> {
-    if (this.#fleet.isClosing) throw closedError();
     return checkHealth(this.#fleet, deadlineOf(options, this.#settings.deadlineMs, { deadlineMs: true }));
   }
 

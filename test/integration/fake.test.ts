@@ -157,7 +157,7 @@ describe.each(['a real node', 'the fake'])('%s', (kind) => {
     expect(await cache.touch('k', 0, { ...known, ifVersion: version } as WriteOptions)).toBe(true);
     expect(await cache.increment('k', 1, { ...known, ifVersion: version } as IncrementOptions<number>)).toBe(3);
     expect(await cache.getOrSet('k', () => 0, { ...known, ifAbsent: true } as GetOrSetOptions)).toBe(3);
-    expect(await cache.take('k', { ...known, ifVersion: version } as WriteOptions)).toBe(3);
+    expect(await cache.take('k', { ...known, ttl: '1h' } as WriteOptions)).toBe(3);
     await cache.append('k', 'x', { ...known, initial: 'y' } as CreateOptions);
     expect(String(await cache.get('k'))).toBe('x');
   });

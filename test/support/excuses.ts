@@ -105,7 +105,7 @@ export const EXCUSES = {
   },
   writtenDuringClear: {
     passes: 'a key that outlives a clear during which it was written, in a run with hand-overs',
-    sentence: 'A key that is written during a clear may stay.',
+    sentence: 'A key that another client writes during a clear may stay.',
   },
   nearCache: {
     passes: 'an old value from the near cache, within its limit',

@@ -205,9 +205,8 @@ export class Keyspace<V = unknown> {
   }
 
   /** Sets a new time to live (0: the item never expires, and is not protected). Resolves to false if it is missing. */
-  touch(key: Key, ttl: Ttl, options?: WriteOptions): Promise<boolean>;
-  touch(key: Key, ttl: Ttl, options?: WriteOptions, surplus?: unknown): Promise<boolean> {
-    return refusalOf('touch', options, surplus) ?? this.#calls.touch(key, ttl, options);
+  touch(key: Key, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
+    return this.#calls.touch(key, ttl, options);
   }
 
   /** @internal For adapters: `touch`, if the item meets the condition. An older node makes it fail with UNSUPPORTED. */
@@ -216,9 +215,8 @@ export class Keyspace<V = unknown> {
   }
 
   /** Sets a new time to live for all keys, and resolves to how many of them existed. */
-  touchMany(keys: Iterable<Key>, ttl: Ttl, options?: WriteOptions): Promise<number>;
-  touchMany(keys: Iterable<Key>, ttl: Ttl, options?: WriteOptions, surplus?: unknown): Promise<number> {
-    return refusalOf('touchMany', options, surplus) ?? this.#calls.touchMany(keys, ttl, options);
+  touchMany(keys: Iterable<Key>, ttl: Ttl, options?: WriteOptions): Promise<number> {
+    return this.#calls.touchMany(keys, ttl, options);
   }
 
   /**
@@ -328,7 +326,7 @@ export class Keyspace<V = unknown> {
 
   /**
    * Deletes every key (of the namespace), with the promise of a delete at the level `ack`; resolves to how many there
-   * were. A key that is written meanwhile may stay.
+   * were. A key that another client writes meanwhile may stay.
    */
   clear(options?: WriteOptions): Promise<number>;
   clear(options?: WriteOptions, surplus?: unknown): Promise<number> {

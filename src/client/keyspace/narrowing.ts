@@ -56,8 +56,6 @@ const RULES = {
   delete: onKeys(DELETE_OPTIONS),
   deleteMany: onKeys(DELETE_OPTIONS),
   take: onKeys(CALL_OPTIONS),
-  touch: onKeys(CALL_OPTIONS),
-  touchMany: onKeys(CALL_OPTIONS),
 } satisfies Record<string, Rule>;
 
 /**

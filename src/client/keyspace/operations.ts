@@ -434,8 +434,6 @@ export class Operations {
   }
 
   async clear(options: WriteOptions = {}): Promise<number> {
-    // Ignoring a prefix would delete every key.
-    if ((options as ScanOptions)?.prefix !== undefined) throw wrongArgument('clear() has no prefix: use a namespace');
     const deadlineMs = deadlineOf(options, this.#settings.deadlineMs);
     const { signal } = options;
     if (signal === undefined || signal.aborted) return this.#clear(options, deadlineMs);

@@ -52,6 +52,7 @@ export interface Present {
 
 export class Chunks {
   readonly #reads = new Slots();
+  readonly #headsBeingRead = new Map<Promise<unknown>, string>();
   readonly #writes = new Slots();
   /** Transfers share a window, except that those of one level must not wait for the copies that another needs. */
   readonly #bulks: Record<string, Bulk> = {};
@@ -69,9 +70,11 @@ export class Chunks {
 
   /** Undefined if the chunk is missing. @throws HengeError CORRUPT_VALUE if it has another size than the head says */
   async get(job: Job, head: Head, index: number): Promise<Buffer | undefined> {
-    const frame = await this.#reads.run(() =>
+    const reading = this.#reads.run(() =>
       this.#read(job, chunkKeyOf(job.key, head, index), 0, this.#bulkOf('read', job)),
     );
+    this.#headsBeingRead.set(reading, head.id);
+    const frame = await reading.finally(() => this.#headsBeingRead.delete(reading));
     const bytes = Math.min(head.chunkBytes, head.bytes - index * head.chunkBytes);
     if (frame === undefined || frame.value.length === bytes) return frame?.value;
     throw new HengeError('CORRUPT_VALUE', `a chunk of a large value has ${frame.value.length} bytes, not ${bytes}`);
@@ -96,6 +99,8 @@ export class Chunks {
 
   /** Never fails: a chunk that cannot be deleted expires, or is evicted, since nobody reads it. */
   async deleteAll(job: Job, head: Head): Promise<void> {
+    const reads = [...this.#headsBeingRead].flatMap(([reading, id]) => (id === head.id ? [reading] : []));
+    if (reads.length > 0) await Promise.allSettled(reads);
     const atOne = { ...job, level: 0 };
     const endAt = performance.now() + job.deadlineMs;
     await forAll(job, head, (key) =>

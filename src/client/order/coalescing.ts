@@ -8,11 +8,14 @@
  */
 
 import { Opcode, RequestFlag, type Version } from '../../protocol/index.js';
+import { HengeError, type HengeErrorCode } from '../base/errors.js';
+import type { Fifo } from '../base/fifo.js';
 import { type Count, safeNumber } from '../calls/answer.js';
 import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
 import { CREATED_TTL_AT, DELTA_AT, INITIAL_AT } from '../calls/extras.js';
+import { fail, type Waiter } from './waiter.js';
 
-export interface Coalesced {
+interface Coalesced {
   readonly draft: Draft;
   /** The result of the write at this index. @throws HengeError UNSAFE_INTEGER */
   resultOf(response: unknown, index: number): unknown;
@@ -20,11 +23,60 @@ export interface Coalesced {
 
 const { IF_ABSENT, IF_VERSION, NO_CREATE } = RequestFlag;
 /** The limits of one run. So many safe integers cannot overflow 64 bits, and the bytes fit the usual `--max-value`. */
-export const RUN_MAX = { writes: 1_000, appendedBytes: 256 * 1_024 };
+const RUN_MAX = { writes: 1_000, appendedBytes: 256 * 1_024 };
 const VERSION_AT = 8;
+/** Up to this length, a run of coalesced writes passes no other call. */
+const SHORT = 16;
+/** A queue lags if its first call has waited for this part of its deadline. */
+const LAG_SHARE = 1 / 8;
+/** Only some writes of a coalesced run may deserve these. */
+const SIZE_FAILURES: readonly HengeErrorCode[] = ['OVERFLOW', 'VALUE_TOO_LARGE', 'OUT_OF_MEMORY', 'PROTECTED_FULL'];
+
+/** The waiting writes that one request can stand for, beginning with the first. */
+export function runOf(waiters: Fifo<Waiter>, nowMs: number): Waiter[] {
+  const first = waiters.first as Waiter;
+  const run = [first];
+  let appendedBytes = 0;
+  let looks = 0;
+  // A read may see later writes. It does so here only if the queue would otherwise fall behind.
+  const isLagging = nowMs - first.sinceMs > first.draft.deadlineMs * LAG_SHARE;
+  for (const waiter of waiters) {
+    const { draft, state, signal } = waiter;
+    if (++looks > RUN_MAX.writes) break;
+    if (waiter === first || state === 'gone') continue;
+    if (draft.opcode === Opcode.APPEND) appendedBytes += (draft.value as string | Uint8Array).length;
+    if (state !== 'ready' || signal?.aborted || appendedBytes > RUN_MAX.appendedBytes) break;
+    if (canCoalesce(first.draft, draft)) run.push(waiter);
+    else if (waiters.peak <= SHORT) break;
+    else if (draft.opcode === Opcode.GET ? !isLagging : !commutes(first.draft, draft)) break;
+  }
+  return run;
+}
+
+/** Resolves to the first write's result, and settles the others. They keep their places if nothing was done. */
+export async function issueRun(run: readonly Waiter[], issue: (draft: Draft) => Promise<unknown>): Promise<unknown> {
+  const [first, ...others] = run as [Waiter, ...Waiter[]];
+  const { draft, resultOf } = coalesce(run.map((waiter) => waiter.draft));
+  for (const waiter of others) waiter.state = 'coalesced';
+  let response: unknown;
+  try {
+    response = await issue(draft);
+  } catch (error) {
+    for (const waiter of others) waiter.state = 'ready';
+    if (draft === first.draft || !(error instanceof HengeError)) throw error;
+    if (SIZE_FAILURES.includes(error.code)) return issue(first.draft);
+    if (error.maybeApplied || !error.retryable) for (const waiter of others) fail(waiter, error);
+    throw error;
+  }
+  for (const [at, waiter] of others.entries()) {
+    waiter.state = 'gone';
+    waiter.resolve(Promise.resolve().then(() => resultOf(response, at + 1)));
+  }
+  return resultOf(response, 0);
+}
 
 /** Whether `later` can join a run that begins with `first`. */
-export function canCoalesce(first: Draft, later: Draft): boolean {
+function canCoalesce(first: Draft, later: Draft): boolean {
   const { opcode, flags, extras, extrasBytes } = first;
   if (opcode !== later.opcode || flags !== later.flags || first.deadlineMs > later.deadlineMs) return false;
   const isEqualFrom = (at: number): boolean => extras.compare(later.extras, at, extrasBytes, at, extrasBytes) === 0;
@@ -48,12 +100,12 @@ export function canCoalesce(first: Draft, later: Draft): boolean {
 }
 
 /** Whether a run may pass a touch: its first write leaves the key present, and the others do not change its expiry. */
-export function commutes({ opcode, flags }: Draft, passed: Draft): boolean {
+function commutes({ opcode, flags }: Draft, passed: Draft): boolean {
   const isCreating = (opcode === Opcode.INCREMENT || opcode === Opcode.APPEND) && (flags & NO_CREATE) === 0;
   return isCreating && passed.opcode === Opcode.TOUCH;
 }
 
-export function coalesce(drafts: readonly Draft[]): Coalesced {
+function coalesce(drafts: readonly Draft[]): Coalesced {
   const first = drafts[0] as Draft;
   if (first.opcode === Opcode.INCREMENT) return sumOf(drafts, copyOfDraft(first));
   if (first.opcode === Opcode.APPEND) return concatenationOf(drafts, copyOfDraft(first));
@@ -84,8 +136,9 @@ function sumOf(drafts: readonly Draft[], draft: Draft): Coalesced {
   return { draft, resultOf };
 }
 
-/** A version just below this one that no item has, since node numbers begin at 1. */
-const outdated = (version: Version): Version => `${version.slice(0, -4)}0000` as Version;
+/** The version just below, which no condition matches any more. */
+const outdated = (version: Version): Version =>
+  (BigInt(`0x${version}`) - 1n).toString(16).padStart(version.length, '0') as Version;
 
 function concatenationOf(drafts: readonly Draft[], draft: Draft): Coalesced {
   const parts = drafts.map(({ value }) => (typeof value === 'string' ? Buffer.from(value) : (value as Uint8Array)));

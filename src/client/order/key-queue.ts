@@ -18,10 +18,10 @@ import { Fifo } from '../base/fifo.js';
 import { type Call, copyOfDraft, type Draft, ReadFlag, type Reject } from '../calls/call.js';
 import { hasWrapper } from '../codec/codec.js';
 import type { Fleet } from '../routing/fleet.js';
-import { canCoalesce, coalesce, commutes, RUN_MAX } from './coalescing.js';
+import { issueRun, runOf } from './coalescing.js';
 import type { KeyTable } from './key-table.js';
 import { isBlind, type StartedWrite, StartedWrites } from './started-writes.js';
-import { lateError, type Waiter } from './waiter.js';
+import { fail, lateError, type Waiter } from './waiter.js';
 
 /** Hands writes to the fleet. */
 export interface Writer {
@@ -57,14 +57,8 @@ export interface Follower {
 
 /** More waiting calls than these are a burst, for which throughput counts as for a bulk call. */
 const BURST = 256;
-/** Up to this length, a run of coalesced writes passes no other call. */
-const SHORT = 16;
-/** A queue lags if its first call has waited for this part of its deadline. */
-const LAG_SHARE = 1 / 8;
 /** A call that waited behind such a failure would have met it too. */
 const SHARED_FAILURES: readonly HengeErrorCode[] = ['NOT_READY', 'NOT_ENOUGH_REPLICAS', 'UNREACHABLE'];
-/** Only some writes of a coalesced run may deserve these. */
-const SIZE_FAILURES: readonly HengeErrorCode[] = ['OVERFLOW', 'VALUE_TOO_LARGE', 'OUT_OF_MEMORY', 'PROTECTED_FULL'];
 const NOW = Promise.resolve();
 
 export class KeyQueue extends StartedWrites {
@@ -236,7 +230,7 @@ export class KeyQueue extends StartedWrites {
     try {
       if (signal?.aborted) throw abortError(signal);
       const isAlone = draft.opcode !== Opcode.GET && this.last === undefined;
-      const run = isAlone ? this.#runFrom(waiter) : [];
+      const run = isAlone ? runOf(this.#waiters as Fifo<Waiter>, this.parts.fleet.now) : [];
       waiter.state = 'gone';
       draft.deadlineMs = this.#msLeft(waiter);
       if (this.overwrittenBy > (steps?.madeAs ?? Infinity) && isBlind(draft)) waiter.resolve(undefined);
@@ -306,27 +300,6 @@ export class KeyQueue extends StartedWrites {
     );
   }
 
-  /** The waiting writes that one request can stand for, beginning with the first. */
-  #runFrom(first: Waiter): Waiter[] {
-    const waiters = this.#waiters as Fifo<Waiter>;
-    const run = [first];
-    let appendedBytes = 0;
-    let looks = 0;
-    // A read may see later writes. It does so here only if the queue would otherwise fall behind.
-    const isLagging = this.parts.fleet.now - first.sinceMs > first.draft.deadlineMs * LAG_SHARE;
-    for (const waiter of waiters) {
-      const { draft, state, signal } = waiter;
-      if (++looks > RUN_MAX.writes) break;
-      if (waiter === first || state === 'gone') continue;
-      if (draft.opcode === Opcode.APPEND) appendedBytes += (draft.value as string | Uint8Array).length;
-      if (state !== 'ready' || signal?.aborted || appendedBytes > RUN_MAX.appendedBytes) break;
-      if (canCoalesce(first.draft, draft)) run.push(waiter);
-      else if (waiters.peak <= SHORT) break;
-      else if (draft.opcode === Opcode.GET ? !isLagging : !commutes(first.draft, draft)) break;
-    }
-    return run;
-  }
-
   /** Starts a write behind which nothing is pipelined. */
   #startAlone({ draft, steps, sequence, resolve }: Waiter, run: readonly Waiter[]): void {
     const { writer } = this.parts;
@@ -360,30 +333,3 @@ export class KeyQueue extends StartedWrites {
 /** Whether the write lasts as long as this client needs to send it, rather than until a fixed deadline. */
 const isPacedHere = ({ isUpload, call }: StartedWrite): boolean =>
   isUpload || (call?.observer !== undefined && call.attempts === 0 && call.observer.wasPaced);
-
-function fail(waiter: Waiter, error: Error): void {
-  waiter.state = 'gone';
-  waiter.reject(error);
-}
-
-/** Resolves to the first write's result, and settles the others. They keep their places if nothing was done. */
-async function issueRun(run: readonly Waiter[], issue: (draft: Draft) => Promise<unknown>): Promise<unknown> {
-  const [first, ...others] = run as [Waiter, ...Waiter[]];
-  const { draft, resultOf } = coalesce(run.map((waiter) => waiter.draft));
-  for (const waiter of others) waiter.state = 'coalesced';
-  let response: unknown;
-  try {
-    response = await issue(draft);
-  } catch (error) {
-    for (const waiter of others) waiter.state = 'ready';
-    if (draft === first.draft || !(error instanceof HengeError)) throw error;
-    if (SIZE_FAILURES.includes(error.code)) return issue(first.draft);
-    if (error.maybeApplied || !error.retryable) for (const waiter of others) fail(waiter, error);
-    throw error;
-  }
-  for (const [at, waiter] of others.entries()) {
-    waiter.state = 'gone';
-    waiter.resolve(NOW.then(() => resultOf(response, at + 1)));
-  }
-  return resultOf(response, 0);
-}

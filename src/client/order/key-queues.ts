@@ -126,7 +126,7 @@ export class KeyQueues {
     }
   }
 
-  /** Runs a clear of the keys that begin with `draft.key`. It calls `applied` as soon as it has taken effect. */
+  /** Runs a clear of the keys that begin with `draft.key`. It may call `applied` before it ends. */
   async clear<T>(draft: Follower['draft'], run: (applied: () => void, msLeft: number) => Promise<T>): Promise<T> {
     const calledAt = this.fleet.now;
     const earlier = this.afterEarlier(draft);
@@ -137,13 +137,11 @@ export class KeyQueues {
       await earlier;
       const msLeft = Math.ceil(this.fleet.msLeft(barrier.progressAt + draft.deadlineMs));
       if (msLeft <= 0) throw lateError(draft);
-      return await run(() => {
-        for (const queue of this.#queuesUnder(barrier.id))
-          queue.overwrittenBy = Math.max(queue.overwrittenBy, barrier.sequence);
-        this.#lift(barrier);
-      }, msLeft);
+      const result = await run(() => this.#lift(barrier, true), msLeft);
+      this.#lift(barrier, true);
+      return result;
     } finally {
-      this.#lift(barrier);
+      this.#lift(barrier, false);
     }
   }
 
@@ -235,10 +233,11 @@ export class KeyQueues {
     this.queueOf(draft.key).enqueue(waiter, steps?.prepare ? steps.prepare().then(encode) : encode());
   }
 
-  #lift(barrier: Barrier): void {
+  #lift(barrier: Barrier, isApplied: boolean): void {
     if (!this.#barriers.includes(barrier)) return;
     this.#barriers.splice(this.#barriers.indexOf(barrier), 1);
     this.fleet.sharedReads.reset();
+    for (const queue of isApplied ? this.#queuesUnder(barrier.id) : []) queue.overwrittenBy = barrier.sequence;
     for (const { waiter, isEncoded } of barrier.held) {
       waiter.sinceMs = Math.max(waiter.sinceMs, barrier.progressAt);
       this.#enqueue(waiter, isEncoded);

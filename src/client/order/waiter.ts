@@ -37,3 +37,8 @@ export function lateError(request: Pick<Draft, 'opcode' | 'key'>, code: HengeErr
   const message = "the deadline passed behind this client's earlier calls on the key; the request did not run";
   return requestError(new HengeError(code, message), request, undefined);
 }
+
+export function fail(waiter: Waiter, error: Error): void {
+  waiter.state = 'gone';
+  waiter.reject(error);
+}

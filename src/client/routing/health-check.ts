@@ -4,6 +4,7 @@
  */
 
 import { Opcode, type ResponseFrame } from '../../protocol/index.js';
+import { closedError } from '../base/errors.js';
 import { rawDraft } from '../calls/call.js';
 import type { Fleet } from './fleet.js';
 
@@ -24,6 +25,7 @@ interface NodeStats {
 export async function checkHealth(fleet: Fleet, deadlineMs: number): Promise<Health> {
   const deadlineAt = fleet.now + deadlineMs;
   try {
+    if (fleet.isClosing) throw closedError();
     await fleet.known(deadlineMs);
   } catch (error) {
     return { ok: false, problems: [(error as Error).message] };

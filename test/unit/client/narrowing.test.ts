@@ -42,8 +42,6 @@ it.each<[string, unknown[]]>([
   ['delete', ['k', undefined, { ifVersion: '1' }]],
   ['deleteMany', [['k'], { ifValue: 2 }]],
   ['take', ['k', { ifVersion: '1' }]],
-  ['touch', ['k', 1, { ifVersion: '1' }]],
-  ['touchMany', [['k'], 1, { prefix: 'user:' }]],
   ['invalidateTags', ['users', { namespace: 'user' }]],
   ['invalidateTags', ['users', {}, 'user']],
 ])('%s refuses %o', async (method, words) => {
