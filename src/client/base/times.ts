@@ -15,6 +15,9 @@ export type Ttl = number | string;
 const DEADLINE_MS_MAX = 86_400_000;
 /** A time to live that is a number in all but type, as from an environment variable. */
 const NUMBER_PATTERN = /^\s*(\d+|Infinity)\s*$/;
+/** An app names the same few durations in every call. */
+const PARSED = new Map<string, number>();
+const PARSED_MAX = 64;
 
 /** Whole milliseconds, 0 for "never expires". @throws HengeError INVALID_ARGUMENT */
 export function parseTtl(ttl: Ttl, name = 'ttl'): number {
@@ -26,12 +29,18 @@ export function parseTtl(ttl: Ttl, name = 'ttl'): number {
 
 /** Whole milliseconds. Unlike in a ttl, 0 is no time and Infinity is no limit. @throws HengeError INVALID_ARGUMENT */
 export function parseDuration(duration: Ttl, name: string): number {
-  const isNumber = typeof duration === 'number' || (typeof duration === 'string' && NUMBER_PATTERN.test(duration));
-  const milliseconds = isNumber ? Number(duration) : millisecondsOf(String(duration));
+  const milliseconds = typeof duration === 'number' ? duration : (PARSED.get(duration) ?? parseText(duration));
   if (milliseconds > 0 && milliseconds <= Limit.TTL_MS_MAX) return Math.ceil(milliseconds);
   if (milliseconds === 0) return 0;
   if (milliseconds === Number.POSITIVE_INFINITY) return milliseconds;
   throw wrongDuration(duration, name);
+}
+
+function parseText(text: unknown): number {
+  if (typeof text !== 'string') return millisecondsOf(String(text));
+  const milliseconds = NUMBER_PATTERN.test(text) ? Number(text) : millisecondsOf(text);
+  if (PARSED.size < PARSED_MAX && milliseconds >= 0) PARSED.set(text, milliseconds);
+  return milliseconds;
 }
 
 const wrongDuration = (given: Ttl, name: string): Error =>

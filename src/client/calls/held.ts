@@ -38,6 +38,7 @@ export class HeldCalls {
 
   /** Whether a new request for the slot must join its queue. */
   blocks(slot: Slot, isOrdinaryRead: boolean): boolean {
+    if (this.count === 0) return false;
     const queue = this.#queues.get(slot);
     return queue !== undefined && !(isOrdinaryRead && queue.status === Status.NOT_READY);
   }

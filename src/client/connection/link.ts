@@ -447,7 +447,7 @@ export class NodeLink {
     this.pipeline.valueBytesMax = welcome.valueBytesMax;
     this.features = welcome.features;
     this.clusterId = welcome.clusterId;
-    this.pipeline.gate.features = welcome.features;
+    this.pipeline.features = welcome.features;
     this.pipeline.lostBy = undefined;
     this.roundTrip.assume(Math.min(...connection.roundTripsMs));
     this.#estimate(0);

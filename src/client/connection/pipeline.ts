@@ -12,6 +12,7 @@
  */
 
 import {
+  FEATURES,
   Feature,
   Hint,
   Limit,
@@ -25,13 +26,20 @@ import { type Deadlines, SILENT_MS_MIN, SWEEP_MS } from '../base/deadlines.js';
 import type { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { turns } from '../base/timers.js';
-import { complete, deadlineError, fullError, isPlainBytes, REFUSALS, unreachableError } from '../calls/answer.js';
+import {
+  complete,
+  deadlineError,
+  fullError,
+  isPlainBytes,
+  REFUSALS,
+  unreachableError,
+  unsupportedError,
+} from '../calls/answer.js';
 import { Call, Chunk, type Draft } from '../calls/call.js';
 import { capture, lastReject, lastResolve } from '../calls/capture.js';
 import { Refusals } from '../calls/refusals.js';
 import type { Destination } from '../calls/request-error.js';
 import type { SharedReads } from '../calls/shared-reads.js';
-import { FeatureGate } from './feature-gate.js';
 import type { FrameSink, ValueSink } from './frame-reader.js';
 import { roomFor, writeDeadline, writeFrame } from './frame-writer.js';
 import { Vitals } from './health.js';
@@ -74,7 +82,8 @@ export class Pipeline implements FrameSink {
   valueBytesMax: number = Limit.VALUE_BYTES_MAX;
   /** The node, as errors name it. */
   destination: Destination | undefined;
-  readonly gate = new FeatureGate();
+  /** Bits of `Feature` that the present connection agreed on. */
+  features: number = FEATURES;
   /** Set when there will never be a connection again: every new call fails with it. */
   refusal: (() => HengeError) | undefined;
   readonly vitals: Vitals;
@@ -234,7 +243,6 @@ export class Pipeline implements FrameSink {
     chunk.end += bytes;
     chunk.live++;
     this.#batchBytes += bytes;
-    this.gate.note(call);
     if (this.vitals.timedId === 0 && call.isAnsweredAtOnce) this.vitals.timedId = id;
     this.#pending.add(call);
     if (this.inFlight === 1) this.deadlines.start();
@@ -249,7 +257,7 @@ export class Pipeline implements FrameSink {
   }
 
   get #takesReports(): boolean {
-    return (this.gate.features & Feature.READ_REPORTS) !== 0;
+    return (this.features & Feature.READ_REPORTS) !== 0;
   }
 
   get #hasUnsent(): boolean {
@@ -295,8 +303,7 @@ export class Pipeline implements FrameSink {
   #write(transport: Transport, renewals = this.#renewals): void {
     if (renewals !== undefined) for (const { beforeWrite } of renewals.values()) beforeWrite?.();
     this.#renewals = undefined;
-    if (this.gate.refuse() || this.#isBatchOld) this.#rewrite();
-    this.gate.forget();
+    if ((this.features !== FEATURES && this.#refuseUnsupported()) || this.#isBatchOld) this.#rewrite();
     if (!this.#hasUnsent) return;
     if (this.#owed === 0) this.vitals.beginOwing(this.#flushedAt);
     this.vitals.sent(this.#flushedAt);
@@ -312,6 +319,13 @@ export class Pipeline implements FrameSink {
     this.#isWriting = true;
     this.#mayGather = true;
     transport(parts);
+  }
+
+  /** Judges the batch right before it is written, since its calls may be older than the hello. True: some failed. */
+  #refuseUnsupported(): boolean {
+    const refused = this.waiting(false).filter(({ feature }) => feature !== 0 && (feature & this.features) === 0);
+    for (const call of refused) call.fail(unsupportedError(call));
+    return refused.length > 0;
   }
 
   /** Writes only the renewals of the batch. The other calls stay in it, in their order. */
@@ -562,7 +576,6 @@ export class Pipeline implements FrameSink {
   }
 
   #dropBatch(): void {
-    this.gate.forget();
     this.#parts = [];
     this.#batchBytes = 0;
     this.#batchStart = this.#chunk.end;

@@ -64,23 +64,24 @@ export function bulkFor(items: Iterable<unknown>, options?: CallOptions): Bulk |
 export async function inBatches<I, R>(
   queues: KeyQueues,
   items: Iterable<I>,
-  call: Omit<Listed<I, R>, 'items'>,
+  { prefix, isWrite, bulk, keyOf, request }: Omit<Listed<I, R>, 'items'>,
 ): Promise<R[]> {
   if (typeof items !== 'object' || items === null) throw wrongArgument(`a list is needed, not ${shown(items)}`);
   const known = listOf(items);
-  const list = known && queues.list({ ...call, items: known });
-  const send = list === undefined ? inBulk(queues, call.request, call.bulk) : () => list.next();
+  const list = known && queues.list({ items: known, prefix, isWrite, bulk, keyOf, request });
+  const send = list === undefined ? inBulk(queues, request, bulk) : () => list.next();
   const results: R[] = [];
   let batch: Promise<R>[] = [];
   try {
     for (const item of known ?? items) {
       batch.push(send(item));
       if (batch.length < MANY_IN_FLIGHT_MAX && !queues.isCrowded) continue;
+      list?.pause();
       results.push(...(await Promise.all(batch)));
       batch = [];
       list?.endBatch();
     }
-    if (!list?.isPaced) list?.end();
+    list?.pause();
     results.push(...(await Promise.all(batch)));
     return results;
   } catch (error) {

@@ -22,7 +22,7 @@ export interface Listed<I, R> {
 interface Drafting {
   sequence: number | undefined;
   bulk: Bulk | undefined;
-  readonly lists: Set<BulkList>;
+  readonly lists: BulkList[];
   queueOf(key: Key): KeyQueue;
 }
 
@@ -41,25 +41,24 @@ export class BulkList<I = unknown, R = unknown> {
     private readonly drafting: Drafting,
     readonly listed: Listed<I, R>,
     readonly sequence: number,
-  ) {
-    drafting.lists.add(this);
-  }
+  ) {}
 
   /** Drafts the next item. */
   next(): Promise<R> {
     const at = this.#next++;
-    const { isWrite, bulk, items } = this.listed;
+    const { isWrite, bulk } = this.listed;
     if (bulk !== undefined) bulk.paced = undefined;
     if (isWrite) this.#undefer(at);
     const result = this.#ahead?.get(at) ?? this.#draft(at, bulk);
-    if (!isWrite) this.#paced.push(bulk?.paced);
-    else if (this.#next === items.length) this.end();
+    if (!isWrite && bulk?.paced !== undefined) this.#paced[at - this.#batchStart] = bulk.paced;
     return result;
   }
 
-  /** Some reads of the present batch had to wait for the window. */
-  get isPaced(): boolean {
-    return this.#paced.some((read) => read !== undefined);
+  /** The call is about to wait for its batch, so other calls can come in between. */
+  pause(): void {
+    const { lists } = this.drafting;
+    if (this.#next === this.listed.items.length && this.#paced.length === 0) this.end();
+    else if (this.#batchStart === 0) lists.push(this);
   }
 
   endBatch(): void {
@@ -91,7 +90,9 @@ export class BulkList<I = unknown, R = unknown> {
   }
 
   end(): void {
-    if (!this.drafting.lists.delete(this)) return;
+    const { lists } = this.drafting;
+    if (!lists.includes(this)) return;
+    lists.splice(lists.indexOf(this), 1);
     for (const at of this.#deferred?.keys() ?? []) this.#undefer(at);
     for (const resolve of this.#onEnd) resolve();
   }

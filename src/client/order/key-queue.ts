@@ -15,7 +15,7 @@ import { Opcode, Purpose, RequestFlag } from '../../protocol/index.js';
 import { abortError } from '../base/abort.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
 import { Fifo } from '../base/fifo.js';
-import { type Call, copyOfDraft, type Draft, ReadFlag, type Reject } from '../calls/call.js';
+import { type Call, Draft, ReadFlag, type Reject } from '../calls/call.js';
 import { hasWrapper } from '../codec/codec.js';
 import type { Fleet } from '../routing/fleet.js';
 import { issueRun, runOf } from './coalescing.js';
@@ -248,9 +248,7 @@ export class KeyQueue extends StartedWrites {
     // A bulk call's window would take the request out of its place on the connection.
     if (this.last !== undefined) draft.bulk = undefined;
     if (draft.opcode === Opcode.GET)
-      return this.last === undefined
-        ? this.parts.fleet.issue(draft)
-        : this.#readBehind(copyOfDraft(draft), sequence, true);
+      return this.last === undefined ? this.parts.fleet.issue(draft) : this.#readBehind(draft, sequence, true);
     const write = this.add(draft, sequence);
     draft.tracker = write;
     try {
@@ -272,32 +270,40 @@ export class KeyQueue extends StartedWrites {
    */
   #readBehind(draft: Draft, sequence: number, isPipelined: boolean): Promise<unknown> {
     const { fleet } = this.parts;
-    const { disturbances, effects } = this;
-    const { call: write, isBlind: isFinal } = this.last ?? {};
-    draft.mayHedge = false;
+    const { disturbances, effects, last } = this;
     if ((draft.flags & RequestFlag.LEVEL_MASK) === ReadFlag.NEAREST) draft.flags &= ~RequestFlag.LEVEL_MASK;
+    draft.mayHedge = false;
+    const { opcode, flags, answer, decoder, deadlineMs } = draft;
+    const key = typeof draft.key === 'string' ? draft.key : Buffer.from(draft.key);
     const response = fleet.issue(draft);
     const call = fleet.sharedReads.last;
-    const settle = (): Promise<unknown> | undefined => {
+    const settle = (result: unknown): unknown => {
       // A write that meets a wrapper may take a second step, and its response may still wait for a quorum.
-      const isBehind = call?.wasAnsweredBy(write?.pipeline) && (isFinal || !hasWrapper(call.responseEncoding));
-      if (isPipelined && isBehind && disturbances === this.disturbances) return undefined;
-      const sinceMs = call === undefined ? fleet.now : call.deadlineAt - draft.deadlineMs;
-      const waited = new Promise((resolve, reject) => {
-        const readAgain = async (): Promise<unknown> =>
-          fleet.issue(Object.assign(draft, { encoding: Purpose.OWN, deadlineMs: this.#msLeft(follower) }));
-        const proceed = (): void => resolve(effects === this.effects ? response : readAgain());
-        const follower = { draft, sequence, sinceMs, proceed, reject };
-        this.follow(follower);
-      });
+      const isBehind =
+        call?.wasAnsweredBy(last?.call?.pipeline) && (last?.isBlind || !hasWrapper(call.responseEncoding));
+      if (isPipelined && isBehind && disturbances === this.disturbances) return result;
+      const again = Object.assign(new Draft(), { opcode, key, flags, answer, decoder, deadlineMs, mayHedge: false });
+      again.encoding = Purpose.OWN;
+      const sinceMs = call === undefined ? fleet.now : call.deadlineAt - deadlineMs;
+      const current = this.#readAgain({ draft: again, sequence, sinceMs }, effects, response);
       // Replicas must answer in a failover, and a degraded read may lack a write at `one`.
       const mayLack = call?.hasParts && (this.flags & RequestFlag.LEVEL_MASK) === 0;
-      return mayLack ? waited.catch((error) => (error?.retryable ? response : waited)) : waited;
+      return mayLack ? current.catch((error) => (error?.retryable ? response : current)) : current;
     };
-    return response.then(
-      (value) => settle() ?? value,
-      (error) => (error?.retryable ? response : (settle() ?? response)),
-    );
+    return response.then(settle, (error) => (error?.retryable ? response : settle(response)));
+  }
+
+  /** Waits for the earlier writes. The first response stands unless they have had more than so many effects. */
+  #readAgain(
+    read: Pick<Waiter, 'draft' | 'sequence' | 'sinceMs'>,
+    effects: number,
+    first: Promise<unknown>,
+  ): Promise<unknown> {
+    const issue = async (): Promise<unknown> =>
+      this.parts.fleet.issue(Object.assign(read.draft, { deadlineMs: this.#msLeft(read) }));
+    return new Promise((resolve, reject) => {
+      this.follow({ ...read, proceed: () => resolve(effects === this.effects ? first : issue()), reject });
+    });
   }
 
   /** Starts a write behind which nothing is pipelined. */
@@ -313,12 +319,12 @@ export class KeyQueue extends StartedWrites {
     resolve(result);
   }
 
-  #deadlineOf({ sinceMs, draft }: Waiter | Follower): number {
+  #deadlineOf({ sinceMs, draft }: Pick<Follower, 'draft' | 'sinceMs'>): number {
     return Math.max(sinceMs, this.#progressAt) + draft.deadlineMs;
   }
 
   /** @throws HengeError if no time is left */
-  #msLeft(waiter: Waiter | Follower): number {
+  #msLeft(waiter: Pick<Follower, 'draft' | 'sinceMs'>): number {
     const msLeft = Math.ceil(this.parts.fleet.msLeft(this.#deadlineOf(waiter)));
     if (msLeft <= 0) throw this.#lateError(waiter.draft);
     return Math.min(msLeft, waiter.draft.deadlineMs);

@@ -43,7 +43,7 @@ export class KeyQueues {
   bulk: Bulk | undefined = undefined;
   sequence: number | undefined = undefined;
   /** In the order of their calls. */
-  readonly lists = new Set<BulkList>();
+  readonly lists: BulkList[] = [];
   readonly #barriers: Barrier[] = [];
   readonly #table: KeyTable<KeyQueue>;
   readonly #watched = new Set<KeyQueue>();
@@ -64,7 +64,7 @@ export class KeyQueues {
 
   /** The keys, bulk calls and clears that have unfinished calls. */
   get open(): number {
-    return this.#table.size + this.lists.size + this.#barriers.length;
+    return this.#table.size + this.lists.length + this.#barriers.length;
   }
 
   /** Callers with many keys should wait for responses before they send more. */
@@ -80,7 +80,8 @@ export class KeyQueues {
   send(drafted: Draft, signal?: AbortSignal, steps?: Steps): Promise<unknown> {
     const isRead = drafted.opcode === Opcode.GET;
     const sequence = this.sequence ?? ++this.#calls;
-    const draft = this.lists.size === 0 || drafted.isUnordered ? drafted : this.#behindLists(drafted, sequence, steps);
+    const draft =
+      this.lists.length === 0 || drafted.isUnordered ? drafted : this.#behindLists(drafted, sequence, steps);
     const isEncoded = isRead || (steps === undefined && (this.encoder === undefined || this.encoder.tryEncode(draft)));
     if (isEncoded && (isRead || !this.writer.isUpload(draft))) {
       if (draft.isUnordered) return isRead ? this.fleet.issue(draft) : this.writer.issue(draft);
@@ -170,7 +171,7 @@ export class KeyQueues {
   }
 
   #listsUnder(id: string): BulkList[] {
-    return [...this.lists].filter(({ listed }) => overlap(id, idOf(listed.prefix)));
+    return this.lists.filter(({ listed }) => overlap(id, idOf(listed.prefix)));
   }
 
   #queuesUnder(id: string): KeyQueue[] {

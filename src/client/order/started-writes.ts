@@ -102,7 +102,7 @@ export class StartedWrite implements CallTracker {
   /** Whether the draft may be pipelined behind this write. */
   admits(draft: Draft): boolean {
     const { signature } = this;
-    const { flags, value, extras, extrasBytes } = draft;
+    const { flags, value, extrasView, extrasBytes } = draft;
     if (this.mayBeSuperseded) {
       // It must reach all copies and regions that this write would.
       return (
@@ -111,8 +111,8 @@ export class StartedWrite implements CallTracker {
     }
     if (signature !== signatureOf(draft) || value !== undefined) return false;
     const { chunk, start } = this.call as Call;
-    for (let at = 0; at < extrasBytes; at++)
-      if (chunk.bytes[start + REQUEST_HEADER_BYTES + at] !== extras[at]) return false;
+    for (let at = 0; at < extrasBytes; at += 4)
+      if (chunk.view.getInt32(start + REQUEST_HEADER_BYTES + at, true) !== extrasView.getInt32(at, true)) return false;
     return true;
   }
 }

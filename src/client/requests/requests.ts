@@ -54,8 +54,6 @@ export class Requests {
   readonly #draft = new Draft();
 
   constructor({ settings, queues, near, opener }: RequestParts, flights: Outdated, prefix: string, areSteps = false) {
-    // The reads among the steps decide on a write, so they need the leader.
-    this.#draft.mayHedge = !areSteps;
     this.#areSteps = areSteps;
     this.#queues = queues;
     this.#settings = settings;
@@ -84,6 +82,8 @@ export class Requests {
   read(key: Key, flags: number, answer: AnswerKind, options: CountedOptions | undefined): Draft {
     const draft = this.#begin(Opcode.GET, key, options, answer === AnswerKind.ENTRY ? ENTRY_OPTIONS : GET_OPTIONS);
     draft.answer = answer;
+    // The reads among the steps decide on a write, so they need the leader.
+    draft.mayHedge = !this.#areSteps;
     draft.encoding = purposeOf(flags, answer, options);
     draft.decoder = this.#opener.forCall();
     draft.flags = flags | readFlags(options?.read, this.#settings.readFlags);

@@ -103,7 +103,8 @@ export class ClusterMap {
   }
 
   get isCrowded(): boolean {
-    return this.#links.some((link) => link?.pipeline.isCrowded);
+    for (const link of this.#links) if (link?.pipeline.isCrowded) return true;
+    return false;
   }
 
   /** A caller waits for the topology, a call may still be answered, or a node with an open breaker must be probed. */

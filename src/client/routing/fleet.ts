@@ -211,6 +211,7 @@ export class Fleet {
 
   /** Whether a new request for the key would go into the pipeline that has this call. */
   isOnRoute({ pipeline }: Call, key: Key): boolean {
+    if (this.#map.only !== undefined && this.#held.count === 0) return pipeline === this.#map.only.pipeline;
     const slot = slotOf(key);
     return pipeline !== undefined && pipeline === this.#map.leaderOf(slot)?.pipeline && !this.#held.blocks(slot, false);
   }
