@@ -104,9 +104,9 @@ export class Story {
       return member === undefined || member.isDemoted === true || isStuck;
     };
     await this.#strike('before the demotion', isDemotedByHand ? 0 : 4_000);
-    await stage.expect(`${name} is demoted`, RELIEF_MS_MAX, isRelieved);
+    await this.#expectRelief(`${name} is demoted`, isRelieved);
     await this.#strike('during the hand-over', 3 * delayMs);
-    await this.#expectHandOver();
+    await this.#expectRelief('the hand-over ends', () => stage.world.view.next === undefined);
     await this.#expectQuickCalls();
     if (await this.#strike('while demoted', 3_000)) await this.#expectQuickCalls();
     // Long enough for a node that is still slow to be taken back by mistake.
@@ -163,14 +163,15 @@ export class Story {
     return true;
   }
 
-  async #expectHandOver(): Promise<void> {
+  async #expectRelief(what: string, isOver: () => boolean): Promise<void> {
     const { stage } = this;
     const endMs = stage.nowMs + RELIEF_MS_MAX;
-    const isOver = (): boolean => stage.world.view.next === undefined;
     if (isOver() || (await stage.world.schedule.runUntil(stage.nowMs + STUCK_MS / 2, isOver))) return;
     const narrow = this.#widenIfStuck();
-    await stage.expect('the hand-over ends', endMs - stage.nowMs, isOver);
+    if (narrow !== undefined)
+      await stage.expect('a return ends on a wider link', endMs - stage.nowMs, () => !this.#isOtherReturning());
     narrow?.();
+    await stage.expect(what, endMs - stage.nowMs, isOver);
   }
 
   async #expectQuickCalls(): Promise<void> {
