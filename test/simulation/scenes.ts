@@ -88,6 +88,14 @@ const FOUND: readonly number[] = [
   // With versions an hour ahead of the clocks, a replica took a delete for an eviction.
   1_824_896_102,
 ];
+const FOUND_ORDERS: readonly number[] = [
+  // A refused ifAbsent deleted the chunks that a later delete was checking.
+  1_933_957_596,
+  // A coalesced increment reported the expiry from before a touch.
+  1_933_957_683,
+  // An append replaced a whole large value, because a replica lacked one of its chunks.
+  1_933_957_690,
+];
 
 /** These run with the channels, scripts or imports of their seeds. */
 const FOUND_WITH_FEATURES: readonly number[] = [
@@ -197,6 +205,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     'found: a replica explains a cleared key as deleted, though its leader confirmed the miss',
     () => simulate({ ...seedWorldOf(2_028_553_196), hasDemotions: true }),
   ],
+  ...FOUND_ORDERS.map((seed): [string, Scene] => [
+    `found: order, seed ${seed}`,
+    () => simulateOrder(orderPlotOf(seed)),
+  ]),
   ...FOUND.map((seed): [string, Scene] => [`found: seed ${seed}`, () => simulate(usualWorldOf(seed))]),
   ...[2, 3].flatMap((rf) =>
     upTo(STOP_SEEDS).map((seed): [string, Scene] => [

@@ -131,12 +131,15 @@ export class Chunks {
     return isGone;
   }
 
-  /** Deletes a value that has lost a chunk, so that the key is missing for every kind of call. Never fails. */
-  async drop(job: Job, head: Head): Promise<void> {
+  /**
+   * Deletes a value that has lost a chunk, so that the key is missing for every kind of call. Never fails. False: the
+   * value is whole after all, and the miss was that of a replica.
+   */
+  async drop(job: Job, head: Head): Promise<boolean> {
     try {
       const present = await this.present(job);
-      if (present?.head?.id !== head.id) return;
-      if (await forAll(job, head, async (key) => (await this.#confirm(job, key)) !== undefined)) return;
+      if (present?.head?.id !== head.id) return true;
+      if (await forAll(job, head, async (key) => (await this.#confirm(job, key)) !== undefined)) return false;
       const draft = draftOf(Opcode.DELETE, job.key, { ...job, level: 0 }, AnswerKind.FOUND);
       draft.flags |= RequestFlag.IF_VERSION;
       draft.extrasBytes = present.version.copy(draft.extras);
@@ -144,6 +147,7 @@ export class Chunks {
     } catch {
       // The user may only read, or copies are away. The value is a miss all the same.
     }
+    return true;
   }
 
   async send<T = boolean>(draft: Draft): Promise<T> {

@@ -71,9 +71,7 @@ export class LargeValues {
 
   /** Whether all chunks of a head are there. If not, the key has another value, or none. */
   async isWhole(job: Job, head: Head): Promise<boolean> {
-    if (await this.chunks.hasAll(job, head)) return true;
-    await this.chunks.drop(job, head);
-    return false;
+    return (await this.chunks.hasAll(job, head)) || !(await this.chunks.drop(job, head));
   }
 
   /** Makes the chunks outlive a head that was given this time to live. False: the key has no value. */
@@ -195,7 +193,16 @@ export class LargeValues {
       if (!this.#areDeletesDescribed) return this.#delete(draft);
     }
     const seen = draft.opcode === Opcode.SET && this.#seen.size > 0 ? this.#seen.get(idOf(draft.key)) : undefined;
-    return seen === undefined ? this.fleet.issue(draft) : this.#replace(jobOf(draft), this.fleet.issue(draft), seen);
+    if (seen === undefined) return this.fleet.issue(draft);
+    const job = jobOf(draft);
+    const isConditional = (draft.flags & (RequestFlag.IF_ABSENT | RequestFlag.IF_VERSION)) !== 0;
+    const written = this.fleet.issue(draft);
+    // A refused write leaves the chunks to the call that does replace their head.
+    const replaced = written.then(
+      (version) => (isConditional && version === undefined ? undefined : seen),
+      () => undefined,
+    );
+    return this.#replace(job, written, replaced);
   }
 
   #delete(draft: Draft): Promise<unknown> {
@@ -208,7 +215,7 @@ export class LargeValues {
     return this.#replace(job, this.chunks.send(draft), head);
   }
 
-  #replace(job: Job, written: Promise<unknown>, replaced: Head | Promise<Head | undefined>): Promise<unknown> {
+  #replace(job: Job, written: Promise<unknown>, replaced: Promise<Head | undefined>): Promise<unknown> {
     const release = async (answer: unknown): Promise<unknown> => {
       const head = await replaced;
       if (head !== undefined && (await this.chunks.release(job, head))) this.#seen.delete(idOf(job.key));

@@ -99,9 +99,10 @@ function canCoalesce(first: Draft, later: Draft): boolean {
   }
 }
 
-/** Whether a run may pass a touch: its first write leaves the key present, and the others do not change its expiry. */
+/** Whether a run may pass a touch: it leaves the key present, and neither changes nor reports its expiry later. */
 function commutes({ opcode, flags }: Draft, passed: Draft): boolean {
-  const isCreating = (opcode === Opcode.INCREMENT || opcode === Opcode.APPEND) && (flags & NO_CREATE) === 0;
+  const isCreating =
+    (opcode === Opcode.INCREMENT || opcode === Opcode.APPEND) && (flags & (NO_CREATE | RequestFlag.WANT_META)) === 0;
   return isCreating && passed.opcode === Opcode.TOUCH;
 }
 
