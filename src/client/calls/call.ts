@@ -163,6 +163,8 @@ export class Draft {
   bulk: Bulk | undefined = undefined;
   /** It needs no place in its key's queue: it is a step of a call that has one, or upkeep that any later write voids. */
   isUnordered = false;
+  /** It has spent most of its deadline behind other calls, so a timeout says nothing about the node. */
+  isShortened = false;
   tracker: CallTracker | undefined = undefined;
   /** From the pool: a small buffer of its own would have to leave the heap for the view. */
   readonly extras = Buffer.allocUnsafe(EXTRAS_BYTES_MAX).fill(0);
@@ -183,6 +185,7 @@ export function copyOfDraft(draft: Draft): Draft {
   copy.sequel = draft.sequel;
   copy.mayHedge = draft.mayHedge;
   copy.mayAwaitCopies = draft.mayAwaitCopies;
+  copy.isShortened = draft.isShortened;
   copy.bulk = draft.bulk;
   copy.isUnordered = draft.isUnordered;
   if (draft.extrasBytes > 0) copy.extras.set(draft.extras);
@@ -250,6 +253,8 @@ export class Call {
   isPostponed = false;
   /** The last refusal was for this key alone: the call needs its value, whose copies are away. */
   awaitsCopies = false;
+  /** An earlier request of the call was on a connection that broke. */
+  wasLost = false;
   start = 0;
   bytes = 0;
   /** The pipeline that took the call last. */
@@ -268,10 +273,11 @@ export class Call {
   readonly decoder: Decoder | undefined;
   readonly sequel: Sequel | undefined;
   readonly mayAwaitCopies: boolean;
+  readonly isShortened: boolean;
 
   constructor(
     request: Pick<Draft, 'answer' | 'opcode' | 'decoder'> &
-      Partial<Pick<Draft, 'sequel' | 'mayAwaitCopies' | 'tracker'>>,
+      Partial<Pick<Draft, 'sequel' | 'mayAwaitCopies' | 'tracker' | 'isShortened'>>,
     /** Milliseconds on the client's clock. */
     public deadlineAt: number,
     public chunk: Chunk,
@@ -283,6 +289,7 @@ export class Call {
     this.decoder = request.decoder;
     this.sequel = request.sequel;
     this.mayAwaitCopies = request.mayAwaitCopies !== false;
+    this.isShortened = request.isShortened === true;
     this.tracker = request.tracker;
     this.tracker?.attach(this);
   }

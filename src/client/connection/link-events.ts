@@ -6,6 +6,7 @@ import type { HengeError } from '../base/errors.js';
 import type { Call } from '../calls/call.js';
 import type { Welcome } from './credentials.js';
 import type { Entries } from './entries.js';
+import type { Flusher } from './flusher.js';
 import type { ConnectionSettings } from './options.js';
 import type { PipelineEvents } from './pipeline.js';
 
@@ -36,6 +37,7 @@ export interface LinkEvents extends Omit<PipelineEvents, 'dismissed'> {
 
 export interface LinkOptions extends ConnectionSettings {
   readonly deadlines: Deadlines;
+  readonly flusher: Flusher;
   /** The steady clock, for judging nodes. */
   readonly clock: () => number;
   readonly random: () => number;

@@ -98,11 +98,16 @@ export class NodeLink {
     private readonly events: LinkEvents,
   ) {
     this.#addresses = new Addresses(address, memberName !== undefined);
-    this.pipeline = new Pipeline(options, options.deadlines, {
-      ...events,
-      refused: (call, status, epoch) => this.#refused(call, status, epoch),
-      dismissed: () => this.#dismissed(),
-    });
+    this.pipeline = new Pipeline(
+      options,
+      options.deadlines,
+      {
+        ...events,
+        refused: (call, status, epoch) => this.#refused(call, status, epoch),
+        dismissed: () => this.#dismissed(),
+      },
+      options.flusher,
+    );
     this.pipeline.destination = this;
     this.#drain = new Drain(this.pipeline, options.deadlines, () => this.#suspectAfterMs());
     this.forwarding = new Forwarding(this.#addresses, options, { ...events, found: (found) => this.#switchTo(found) });

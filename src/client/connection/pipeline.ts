@@ -5,9 +5,7 @@
  *   append ──▶ chunk ▒▒▒▒▒▒▒▒░░░░░     frames are written one after the other; those of a tick go out in one write,
  *              sent ──┘ batch ┘        later ones gather while a write is under way or there is no connection
  *
- * Each HTTP request of a server has a tick of its own, and a write costs more than many calls. So after a write, small
- * batches gather until the node's next response, as in Nagle's algorithm, but no longer than the event loop's turn.
- *
+ * flusher.ts decides when a batch is written.
  * A call whose frame was not handed to the socket has provably not run.
  */
 
@@ -25,7 +23,6 @@ import {
 import { type Deadlines, SILENT_MS_MIN, SWEEP_MS } from '../base/deadlines.js';
 import type { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { turns } from '../base/timers.js';
 import {
   complete,
   deadlineError,
@@ -40,6 +37,7 @@ import { capture, lastReject, lastResolve } from '../calls/capture.js';
 import { Refusals } from '../calls/refusals.js';
 import type { Destination } from '../calls/request-error.js';
 import type { SharedReads } from '../calls/shared-reads.js';
+import { type Flushed, Flusher, HOLD_MS_MAX } from './flusher.js';
 import type { FrameSink, ValueSink } from './frame-reader.js';
 import { roomFor, writeDeadline, writeFrame } from './frame-writer.js';
 import { Vitals } from './health.js';
@@ -70,14 +68,12 @@ const SPLIT_FRAMES_MIN = 32;
 const STATUS_AT = 4;
 const HINTS_AT = 5;
 const ID_AT = 8;
-/** After so long without a flush this process may have slept, and another node may lead: it reads before it writes. */
-const UNREAD_MS_MAX = 100;
 /** The kernel may take a larger write in pieces, one in each turn of the event loop. */
 const UPLOAD_BYTES_MIN = 16 * 1_024;
 /** A call does not wait for others if its deadline is shorter than so many turns of the event loop. */
 const GATHER_TURNS_MIN = 4;
 
-export class Pipeline implements FrameSink {
+export class Pipeline implements FrameSink, Flushed {
   /** Largest value that the node accepts; before the first hello, the protocol's limit. */
   valueBytesMax: number = Limit.VALUE_BYTES_MAX;
   /** The node, as errors name it. */
@@ -110,18 +106,17 @@ export class Pipeline implements FrameSink {
   /** Number of the latest calls that have used that reading without making it. */
   #untimed = 0;
   #isFlushScheduled = false;
-  #isBatchOld = false;
-  /** The node has not responded since the last write, and no call is in a hurry. */
-  #mayGather = false;
-  #isTurnEndScheduled = false;
+  /** When the first frame of the batch was written, with the time that its call had left. */
+  #batchBeganAt = 0;
+  /** The batch has a retry, or a call with a short deadline. */
+  #isHurried = false;
+  #hasQuickRequest = false;
+  isQuickBatch = false;
+  wave: Flushed['wave'] = 'responded';
   /** The renewals in the batch. They wait for no turn of the event loop. */
   #renewals: Map<Call, UnsentRenewal> | undefined;
-  /** The batch waits until this process has read its sockets. */
-  #isLooking = false;
 
   #transport: Transport | undefined;
-  /** When the last batch was flushed. */
-  #flushedAt: number;
   #isWriting = false;
   /** The write under way is large, so the node may be waiting for this process. */
   #isUploading = false;
@@ -133,9 +128,9 @@ export class Pipeline implements FrameSink {
     private readonly limits: Pick<ConnectionSettings, 'inFlightMax' | 'unsentBytesMax'>,
     private readonly deadlines: Deadlines,
     private readonly events: PipelineEvents,
+    private readonly flusher = new Flusher(deadlines),
   ) {
     this.vitals = new Vitals(deadlines);
-    this.#flushedAt = deadlines.now();
     this.#pending = new PendingCalls(limits.inFlightMax);
   }
 
@@ -177,9 +172,9 @@ export class Pipeline implements FrameSink {
     const joined = shared?.join(draft, chunk);
     if (joined !== undefined) return joined;
 
-    if (this.#batchBytes === 0 || this.#isBatchOld || !this.#isFlushScheduled) this.#readClock();
+    if (this.#batchBytes === 0 || !this.#isFlushScheduled) this.#readClock();
     else this.#untimed++;
-    if (draft.deadlineMs < GATHER_TURNS_MIN * this.deadlines.slowTurnMs) this.#mayGather = false;
+    if (draft.deadlineMs < GATHER_TURNS_MIN * (this.deadlines.slowTurnMs || HOLD_MS_MAX)) this.#isHurried = true;
     const promise = new Promise<unknown>(capture);
     const call = new Call(draft, this.#clockMs + draft.deadlineMs, chunk, lastResolve, lastReject);
     this.#commit(call, id, bytes);
@@ -207,7 +202,7 @@ export class Pipeline implements FrameSink {
     const chunk = this.#chunk;
     const id = this.#pending.nextId();
     const nowMs = this.#readClock();
-    this.#mayGather = false;
+    this.#isHurried = true;
     call.chunk.bytes.copy(chunk.bytes, chunk.end, call.start, call.start + call.bytes);
     chunk.view.setInt32(chunk.end + 8, id, true);
     writeDeadline(chunk.view, chunk.end, Math.max(1, this.deadlines.msLeft(call.deadlineAt, nowMs)));
@@ -217,8 +212,7 @@ export class Pipeline implements FrameSink {
   }
 
   /** After a long tick, untimed calls may have been made at its very end. So their deadlines count from there. */
-  #readClock(): number {
-    const nowMs = this.deadlines.now();
+  #readClock(nowMs = this.deadlines.now()): number {
     const passedMs = nowMs - this.#clockMs;
     if (passedMs > SWEEP_MS && this.#untimed > 0) {
       for (const call of this.#pending.calls) {
@@ -242,8 +236,12 @@ export class Pipeline implements FrameSink {
     this.#sequence = (this.#sequence + 1) | 0;
     chunk.end += bytes;
     chunk.live++;
+    if (this.#batchBytes === 0) this.#batchBeganAt = this.#clockMs;
     this.#batchBytes += bytes;
-    if (this.vitals.timedId === 0 && call.isAnsweredAtOnce) this.vitals.timedId = id;
+    if ((this.vitals.timedId === 0 || !this.#hasQuickRequest) && call.isAnsweredAtOnce) {
+      this.#hasQuickRequest = true;
+      this.vitals.timedId ||= id;
+    }
     this.#pending.add(call);
     if (this.inFlight === 1) this.deadlines.start();
     this.#flushSoon();
@@ -265,48 +263,42 @@ export class Pipeline implements FrameSink {
   }
 
   #flushSoon(): void {
-    if (!this.#isFlushScheduled) {
-      this.#isFlushScheduled = true;
-      turns.nextTick(flushPipeline, this);
-    }
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    this.flusher.schedule(this);
+  }
+
+  get isUrgent(): boolean {
+    return (
+      (this.#isHurried || this.#renewals !== undefined || this.#batchBytes >= UPLOAD_BYTES_MIN) && this.#isWritable
+    );
+  }
+
+  get roundTripMs(): number {
+    return this.vitals.roundTrip.usualMs;
+  }
+
+  get #isWritable(): boolean {
+    return this.#transport !== undefined && !this.#isWriting && !this.isHeldBack;
+  }
+
+  endTick(nowMs: number): void {
+    this.#isFlushScheduled = false;
+    this.#readClock(nowMs);
   }
 
   /** Hands the batch to the connection, unless there is none or it is still writing the one before. */
-  flush(): void {
-    this.#isFlushScheduled = false;
-    if (!this.#hasUnsent) return;
-    const nowMs = this.#readClock();
-    const transport = this.#transport;
-    const mayWait = this.#renewals === undefined;
-    if (transport === undefined || this.#isWriting || this.isHeldBack || (this.#isLooking && mayWait)) {
-      this.#isBatchOld = true;
-      return;
-    }
-    const isIdle = nowMs - this.#flushedAt >= UNREAD_MS_MAX;
-    if (this.#mayGather && mayWait && !isIdle && this.#batchBytes < UPLOAD_BYTES_MIN) {
-      if (!this.#isTurnEndScheduled) turns.setImmediate(this.#endTurn);
-      this.#isTurnEndScheduled = true;
-      return;
-    }
-    this.#flushedAt = nowMs;
-    if (isIdle && !this.#isLooking) this.#lookFirst(transport);
-    if (this.#isLooking) this.#writeRenewals(transport);
-    else this.#write(transport);
-  }
-
-  readonly #endTurn = (): void => {
-    this.#isTurnEndScheduled = false;
-    this.#mayGather = false;
-    this.flush();
-  };
-
-  #write(transport: Transport, renewals = this.#renewals): void {
+  flush(nowMs: number, renewals = this.#renewals): boolean {
+    if (this.#isFlushScheduled) this.endTick(nowMs);
+    if (!this.#isWritable) return false;
     if (renewals !== undefined) for (const { beforeWrite } of renewals.values()) beforeWrite?.();
     this.#renewals = undefined;
-    if ((this.features !== FEATURES && this.#refuseUnsupported()) || this.#isBatchOld) this.#rewrite();
-    if (!this.#hasUnsent) return;
-    if (this.#owed === 0) this.vitals.beginOwing(this.#flushedAt);
-    this.vitals.sent(this.#flushedAt);
+    if (this.features !== FEATURES && this.#refuseUnsupported()) this.#rewrite();
+    if (!this.#hasUnsent) return false;
+    const hasCalls = this.#batchBytes > 0;
+    if (hasCalls && nowMs - this.#batchBeganAt > SWEEP_MS) this.#updateDeadlines(nowMs);
+    if (this.#owed === 0) this.vitals.beginOwing(nowMs);
+    this.vitals.sent(nowMs);
     this.#isUploading = this.#batchBytes >= UPLOAD_BYTES_MIN;
     const parts = this.#parts;
     if (this.#reports.bytes > 0) parts.unshift(this.#reports.take());
@@ -317,8 +309,16 @@ export class Pipeline implements FrameSink {
     this.#batchBytes = 0;
     this.#batchSequence = this.#sequence;
     this.#isWriting = true;
-    this.#mayGather = true;
-    transport(parts);
+    this.isQuickBatch = this.#hasQuickRequest;
+    this.#isHurried = this.#hasQuickRequest = false;
+    this.#transport?.(parts);
+    return hasCalls;
+  }
+
+  /** A node must not run a request whose caller has long given up. */
+  #updateDeadlines(nowMs: number): void {
+    for (const { chunk, start, deadlineAt } of this.waiting(false))
+      writeDeadline(chunk.view, start, Math.max(1, this.deadlines.msLeft(deadlineAt, nowMs)));
   }
 
   /** Judges the batch right before it is written, since its calls may be older than the hello. True: some failed. */
@@ -329,33 +329,20 @@ export class Pipeline implements FrameSink {
   }
 
   /** Writes only the renewals of the batch. The other calls stay in it, in their order. */
-  #writeRenewals(transport: Transport): void {
+  flushRenewals(nowMs: number): void {
     const renewals = this.#renewals;
-    if (renewals === undefined) return;
+    if (renewals === undefined || !this.#isWritable) return;
     const calls = this.waiting(false).every((call) => renewals.has(call)) ? [] : this.withdraw();
     for (const call of calls) if (renewals.has(call)) this.#admit(call);
-    this.#write(transport, renewals);
+    this.flush(nowMs, renewals);
     for (const call of calls) if (!renewals.has(call)) this.#admit(call);
-  }
-
-  /** Lets this process read its sockets once, however long that takes, and then writes the batch. */
-  #lookFirst(transport: Transport): void {
-    this.#isLooking = true;
-    const write = (): void => {
-      if (this.#transport !== transport) return;
-      this.#flushedAt = this.#readClock();
-      this.#isLooking = false;
-      if (this.#hasUnsent && !this.#isWriting && !this.isHeldBack) this.#write(transport);
-    };
-    // The first turn may still belong to the one that was paused. Before the second one ends, sockets are polled again.
-    turns.setImmediate(() => (this.deadlines.unreadMs < UNREAD_MS_MAX ? write() : turns.setImmediate(write)));
   }
 
   /** Sets whether unsent requests are held back although there is a connection, because the node is suspect. */
   holdBack(isHeldBack: boolean): void {
     const isReleased = this.isHeldBack && !isHeldBack;
     this.isHeldBack = isHeldBack;
-    if (isReleased && !this.#isFlushScheduled) this.flush();
+    if (isReleased && this.#hasUnsent) this.#flushSoon();
   }
 
   /** The kernel has taken everything that was written. */
@@ -363,20 +350,18 @@ export class Pipeline implements FrameSink {
     if (this.#isUploading) this.vitals.silentSince = this.deadlines.now();
     this.#isUploading = false;
     this.#isWriting = false;
-    if (this.#hasUnsent && !this.#isFlushScheduled) this.flush();
+    if (this.#hasUnsent) this.#flushSoon();
   }
 
   /** A connection is ready: the node has greeted, and no request has been written yet. */
   attach(transport: Transport): void {
     this.#transport = transport;
-    this.#isLooking = false;
     this.#isWriting = false;
-    this.#mayGather = false;
     this.isHeldBack = false;
     this.vitals.received(0);
     this.vitals.timeouts = 0;
     if (!this.#takesReports) this.#reports.clear();
-    this.flush();
+    if (this.#hasUnsent) this.#flushSoon();
   }
 
   /** The connection is gone. Returns the calls that may have run on it; the others wait for the next connection. */
@@ -385,7 +370,6 @@ export class Pipeline implements FrameSink {
     else this.vitals.beginAbsence();
     this.#transport = undefined;
     this.#isWriting = false;
-    this.#isBatchOld = true;
     return this.#take(true);
   }
 
@@ -452,7 +436,7 @@ export class Pipeline implements FrameSink {
       call.fail(deadlineError(call, isUnsent, this.lostBy));
       this.#renewals?.delete(call);
       isBatchThinner ||= isUnsent;
-      if (!isUnsent && (!isBehind || this.isHeldBack)) this.vitals.timedOut();
+      if (!isUnsent && !call.isShortened && (!isBehind || this.isHeldBack)) this.vitals.timedOut();
     }
     if (isBatchThinner) this.#rewrite();
   }
@@ -540,7 +524,7 @@ export class Pipeline implements FrameSink {
   }
 
   #release(call: Call, isAnswered: boolean): void {
-    this.#mayGather = false;
+    if (this.wave !== 'responded' && !this.isUnsent(call)) this.flusher.responded(this);
     if (call.id === this.vitals.timedId) this.vitals.endTiming(isAnswered);
     this.#pending.remove(call);
     const chunk = call.chunk;
@@ -567,12 +551,11 @@ export class Pipeline implements FrameSink {
     return taken.sort((a, b) => (a.sequence - b.sequence) | 0);
   }
 
-  /** Writes the batch again, without calls that were given up, and with the remaining time of the others. */
+  /** Writes the batch again, without calls that were given up. */
   #rewrite(): void {
     const calls = this.#take(false);
     this.#dropBatch();
     for (const call of calls) this.#admit(call);
-    this.#isBatchOld = this.#transport === undefined || this.#isWriting || this.#isLooking;
   }
 
   #dropBatch(): void {
@@ -623,5 +606,3 @@ export class Pipeline implements FrameSink {
     return Math.max(this.quietMs(this.deadlines.steady.now()), this.#silentMs);
   }
 }
-
-const flushPipeline = (pipeline: Pipeline): void => pipeline.flush();

@@ -16,6 +16,7 @@ import { unreachableError } from '../calls/answer.js';
 import type { Call } from '../calls/call.js';
 import type { Quota } from '../calls/copy-read.js';
 import { Entries } from '../connection/entries.js';
+import { Flusher } from '../connection/flusher.js';
 import { NodeLink } from '../connection/link.js';
 import type { LinkEvents, LinkOptions } from '../connection/link-events.js';
 import { Backlog } from './backlog.js';
@@ -94,7 +95,15 @@ export class ClusterMap {
       const measured = this.#links.flatMap((link) => (link?.isUp ? link.roundTrip.lastingMs : []));
       return measured.length === 0 ? 0 : Math.min(...measured);
     };
-    this.#linkOptions = { ...settings, deadlines, clock: deadlines.steady.now, random, entries, quickestMs };
+    this.#linkOptions = {
+      ...settings,
+      deadlines,
+      flusher: new Flusher(deadlines),
+      clock: deadlines.steady.now,
+      random,
+      entries,
+      quickestMs,
+    };
     this.#seeds = new SeedLinks(settings.seeds, (address) => this.#makeLink(address, undefined));
   }
 

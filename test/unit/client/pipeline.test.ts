@@ -142,6 +142,7 @@ it('tells when a renewal leaves that had to wait for the connection', async () =
   await flushed();
   expect(writesBefore).toEqual([]);
   pipeline.written();
+  await flushed();
   expect([writesBefore, written.length]).toEqual([[1], 2]);
 });
 

@@ -1,0 +1,143 @@
+/**
+ * Decides for the whole client when batches go to their sockets. A write costs as much as dozens of calls, above all
+ * with TLS, and the callers that one node wakes write to all nodes. So all links are written together, in *waves*.
+ *
+ *   of the last wave's nodes     the next wave goes
+ *   all have responded           at the end of the tick, so a single caller never waits
+ *   none has responded           at the end of the event loop's iteration, as in Nagle's algorithm
+ *   some have responded          when the others have too, but within HOLD_MS_MAX
+ *
+ * No wave is held for a node that is slower than the first to respond, or that has been silent since an earlier hold.
+ */
+
+import type { Deadlines } from '../base/deadlines.js';
+import { clearTimeout, setTimeout, turns } from '../base/timers.js';
+
+/** A pipeline, as the flusher sees it. */
+export interface Flushed {
+  /** `late`: it has missed a hold. */
+  wave: 'responded' | 'awaited' | 'late';
+  /** Its batch must not wait for other calls. */
+  readonly isUrgent: boolean;
+  /** The last batch has a request that its node answers without asking others. */
+  readonly isQuickBatch: boolean;
+  readonly roundTripMs: number;
+  endTick(nowMs: number): void;
+  /** False: nothing was written. */
+  flush(nowMs: number): boolean;
+  flushRenewals(nowMs: number): void;
+}
+
+export const HOLD_MS_MAX = 2;
+/** Waiting for a node that was 5 ms further away cost a tenth of the throughput. */
+const SPREAD_MS_MAX = 1;
+/** After so long without a wave this process may have slept, and another node may lead: it reads before it writes. */
+const UNREAD_MS_MAX = 100;
+
+export class Flusher {
+  /** The pipelines with a batch, and those that the next wave waits for. */
+  #due: Flushed[] = [];
+  #awaited: Flushed[] = [];
+  /** The first pipeline that has responded since the last wave. */
+  #first: Flushed | undefined;
+  #flushedAt: number;
+  #isTickScheduled = false;
+  /** What the next wave waits for, besides responses. */
+  #wait: 'nothing' | 'iteration' | 'poll' = 'nothing';
+  #hold: NodeJS.Timeout | undefined;
+  /** When the first tick of the next wave ended. */
+  #dueAt: number | undefined;
+
+  constructor(private readonly deadlines: Deadlines) {
+    this.#flushedAt = deadlines.now();
+  }
+
+  /** Hot path, once for each link and tick. */
+  schedule(pipeline: Flushed): void {
+    if (!this.#due.includes(pipeline)) this.#due.push(pipeline);
+    if (!this.#isTickScheduled) turns.nextTick(this.#endTick);
+    this.#isTickScheduled = true;
+  }
+
+  /** The first response since the pipeline's last wave, or the loss of its connection. */
+  responded(pipeline: Flushed): void {
+    const wasAwaited = pipeline.wave === 'awaited';
+    pipeline.wave = 'responded';
+    if (!wasAwaited) return;
+    this.#first ??= pipeline;
+    this.#awaited[this.#awaited.indexOf(pipeline)] = this.#awaited.at(-1) as Flushed;
+    this.#awaited.pop();
+    // Its callers may make no further call.
+    if (this.#due.length > 0) this.#awaitIteration();
+  }
+
+  readonly #endTick = (): void => {
+    this.#isTickScheduled = false;
+    const nowMs = this.deadlines.now();
+    let isUrgent = false;
+    for (const pipeline of this.#due) {
+      pipeline.endTick(nowMs);
+      isUrgent ||= pipeline.isUrgent;
+    }
+    this.#dueAt ??= nowMs;
+    if (isUrgent || this.#awaited.length === 0) this.#flushUnlessAsleep(nowMs);
+    else this.#awaitIteration();
+  };
+
+  #awaitIteration(): void {
+    if (this.#wait !== 'nothing') return;
+    this.#wait = 'iteration';
+    turns.setImmediate(this.#endIteration);
+  }
+
+  readonly #endIteration = (): void => {
+    if (this.#wait !== 'iteration') return;
+    this.#wait = 'nothing';
+    if (this.#due.length === 0) return;
+    const nowMs = this.deadlines.now();
+    const holdMs = (this.#dueAt ?? nowMs) + HOLD_MS_MAX - nowMs;
+    if (!this.#isPartlyAnswered()) this.#flushUnlessAsleep(nowMs);
+    else if (holdMs > 0) this.#hold ??= setTimeout(this.#endHold, holdMs);
+    else this.#endHold();
+  };
+
+  #isPartlyAnswered(): boolean {
+    if (this.#first === undefined) return false;
+    const limitMs = this.#first.roundTripMs + SPREAD_MS_MAX;
+    return this.#awaited.some(({ isQuickBatch, roundTripMs }) => isQuickBatch && roundTripMs <= limitMs);
+  }
+
+  readonly #endHold = (): void => {
+    for (const pipeline of this.#awaited.splice(0)) pipeline.wave = 'late';
+    this.#flushUnlessAsleep(this.deadlines.now());
+  };
+
+  #flushUnlessAsleep(nowMs: number): void {
+    if (this.#wait !== 'poll' && nowMs - this.#flushedAt < UNREAD_MS_MAX) {
+      this.#flush(nowMs);
+      return;
+    }
+    for (const pipeline of this.#due) pipeline.flushRenewals(nowMs);
+    if (this.#wait === 'poll') return;
+    this.#wait = 'poll';
+    const flush = (): void => {
+      this.#wait = 'nothing';
+      this.#flush(this.deadlines.now());
+    };
+    // This iteration may still be the one that was paused. Before the next one ends, the sockets are polled again.
+    turns.setImmediate(() => (this.deadlines.unreadMs < UNREAD_MS_MAX ? flush() : turns.setImmediate(flush)));
+  }
+
+  #flush(nowMs: number): void {
+    if (this.#hold !== undefined) clearTimeout(this.#hold);
+    const wave = this.#due;
+    this.#due = [];
+    this.#hold = this.#first = this.#dueAt = undefined;
+    this.#flushedAt = nowMs;
+    for (const pipeline of wave) {
+      if (!pipeline.flush(nowMs) || pipeline.wave !== 'responded') continue;
+      pipeline.wave = 'awaited';
+      this.#awaited.push(pipeline);
+    }
+  }
+}
