@@ -90,6 +90,10 @@ export const EXCUSES = {
     passes: 'a report of a possible loss in full memories, when a node fails beside one that is that slow',
     sentence: 'Its items become misses if the other copies have evicted what it lacked.',
   },
+  earlierWrite: {
+    passes: "a failed call behind its client's earlier write of the key, which a fault has held up",
+    sentence: 'A call that waits for an earlier one can miss its deadline.',
+  },
   pausedClient: {
     passes: 'a failed call of a process that was paused',
     sentence: 'A call can miss its deadline while its own process is paused.',

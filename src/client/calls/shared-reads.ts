@@ -11,9 +11,9 @@
  * request that waits for the window of a bulk call is shared only with callers that would wait in the same way.
  */
 
-import { isWrite, Opcode, REQUEST_HEADER_BYTES } from '../../protocol/index.js';
+import { isWrite, Opcode, Purpose, REQUEST_HEADER_BYTES, RequestFlag } from '../../protocol/index.js';
 import type { Deadlines } from '../base/deadlines.js';
-import { AnswerKind, type Call, type Chunk, type Draft, type Reject, type Resolve, type Sharer } from './call.js';
+import type { Call, Chunk, Draft, Reject, Resolve, Sharer } from './call.js';
 
 /** As many reads as getMany has in flight. After so many distinct ones the table begins anew. */
 const ENTRIES_MAX = 4_096;
@@ -46,12 +46,13 @@ export class SharedReads {
   /**
    * Adds the caller to an unsent request that equals the draft, whose frame was just written at the chunk's end.
    * Undefined if there is none. Must see every request of a key, since writes end the sharing. Callers that share a
-   * fill lease get the same token, and so share their load too. The upkeep of a lease is not shared.
+   * fill lease get the same token, and so share their load too. The client's own leases are not shared.
    *
    * Hot path: the key's hash and a look at its bucket, without allocation.
    */
   join(draft: Draft, chunk: Chunk): Promise<unknown> | undefined {
-    this.#isShareable = draft.opcode === Opcode.GET && draft.answer !== AnswerKind.LEASE;
+    this.#isShareable =
+      draft.opcode === Opcode.GET && ((draft.flags & RequestFlag.LEASE) === 0 || draft.encoding !== Purpose.OWN);
     this.#last = 0;
     this.#dropSent();
     if (!this.#isShareable) {

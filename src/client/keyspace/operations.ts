@@ -263,6 +263,7 @@ export class Operations {
   async take<T = unknown>(key: Key, options: WriteOptions = {}): Promise<T | undefined> {
     const draft = this.#requests.write(Opcode.DELETE, key, options);
     draft.answer = AnswerKind.VALUE;
+    draft.decoder = this.#parts.opener.forCall();
     // The caller may reuse its buffer.
     const own = typeof key === 'string' ? key : Buffer.from(key);
     // A miss ends the call without a write, so the read needs the copies of its level.
@@ -448,6 +449,7 @@ export class Operations {
       this.#near?.clear();
       this.#flights.forgetAll(prefix);
     };
+    this.#flights.noteClear();
     forget();
     return this.#parts.queues.clear({ opcode: Opcode.CLEAR, key: prefix, deadlineMs: markMs }, (applied, msLeft) => {
       const marked = (): void => {

@@ -128,7 +128,6 @@ export class FlightCache {
     const { encoding, bytes } = freshUntil === undefined ? plain : withFreshness(plain, freshUntil);
     const draft = this.requests.write(Opcode.SET, key, options, SET_OPTIONS);
     draft.flags |= RequestFlag.LOCAL;
-    draft.isUnordered = true;
     draft.answer = AnswerKind.DONE;
     draft.extrasBytes = 8;
     putSetOptions(draft, options, this.parts.settings.ttlMs);

@@ -83,6 +83,8 @@ export class Flights {
   readonly #backoff: Backoff;
   #openCount = 0;
   #clearedAt: number | undefined;
+  /** Calls from before the last clear keep their token, so that the clear voids their value. */
+  #clearStamp = 0;
 
   constructor(parts: LoadParts, events: LoadEvents) {
     const { fleet, settings, tags } = parts;
@@ -143,6 +145,11 @@ export class Flights {
     this.#leased.delete(id);
     this.#unleased.delete(id);
     this.#lastValues.delete(id);
+  }
+
+  /** A clear is being called. */
+  noteClear(): void {
+    this.#clearStamp = ++this.#base.stamps.last;
   }
 
   /** Like `forget`, for the keys that begin with the prefix. */
@@ -224,7 +231,7 @@ export class Flights {
     if (token === undefined) {
       return known !== undefined && known.fill.stamp > task.stamp ? known : this.#begin(task, start, false, known);
     }
-    if (known === undefined) return this.#begin(task, start, this.#hasJustCleared);
+    if (known === undefined) return this.#begin(task, start, this.#hasJustCleared && task.stamp >= this.#clearStamp);
     const isUnbegun = start.isMissing && known.fill.stamp === Number.POSITIVE_INFINITY;
     if (known.fill.token !== token && !isUnbegun) return this.#begin(task, start, true);
     known.fill.adopt(start.lease);

@@ -3,8 +3,9 @@
  * The node runs it atomically, so every caller gets the result that its own request would have had at that moment.
  *
  *   increments, appends          their sum; a result is the total without the later parts
- *   touches                      the last one
+ *   touches, sets with keepTtl   the last one
  *   ifAbsent, ifVersion, take    the first one, after which the others must find nothing to do
+ *   a plain set and its sequel   the last state (folding.ts)
  */
 
 import { Opcode, RequestFlag, type Version } from '../../protocol/index.js';
@@ -13,15 +14,11 @@ import type { Fifo } from '../base/fifo.js';
 import { type Count, safeNumber } from '../calls/answer.js';
 import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
 import { CREATED_TTL_AT, DELTA_AT, INITIAL_AT } from '../calls/extras.js';
+import { hasWrapper } from '../codec/codec.js';
+import { type Coalesced, canFold, fold } from './folding.js';
 import { fail, type Waiter } from './waiter.js';
 
-interface Coalesced {
-  readonly draft: Draft;
-  /** The result of the write at this index. @throws HengeError UNSAFE_INTEGER */
-  resultOf(response: unknown, index: number): unknown;
-}
-
-const { IF_ABSENT, IF_VERSION, NO_CREATE } = RequestFlag;
+const { IF_ABSENT, IF_VERSION, KEEP_TTL, NO_CREATE } = RequestFlag;
 /** The limits of one run. So many safe integers cannot overflow 64 bits, and the bytes fit the usual `--max-value`. */
 const RUN_MAX = { writes: 1_000, appendedBytes: 256 * 1_024 };
 const VERSION_AT = 8;
@@ -33,21 +30,26 @@ const LAG_SHARE = 1 / 8;
 const SIZE_FAILURES: readonly HengeErrorCode[] = ['OVERFLOW', 'VALUE_TOO_LARGE', 'OUT_OF_MEMORY', 'PROTECTED_FULL'];
 
 /** The waiting writes that one request can stand for, beginning with the first. */
-export function runOf(waiters: Fifo<Waiter>, nowMs: number): Waiter[] {
+export function runOf(waiters: Fifo<Waiter>, nowMs: number, valueBytesMax: number): Waiter[] {
   const first = waiters.first as Waiter;
   const run = [first];
   let appendedBytes = 0;
   let looks = 0;
   // A read may see later writes. It does so here only if the queue would otherwise fall behind.
   const isLagging = nowMs - first.sinceMs > first.draft.deadlineMs * LAG_SHARE;
-  for (const waiter of waiters) {
+  const isLong = isLagging || waiters.peak > SHORT;
+  const isOrdinary = ({ draft: { value }, steps }: Waiter): boolean =>
+    steps?.madeAs === undefined &&
+    (typeof value === 'string' || typeof value === 'object' ? Buffer.byteLength(value) : 0) <= valueBytesMax;
+  for (const waiter of isOrdinary(first) ? waiters : []) {
     const { draft, state, signal } = waiter;
     if (++looks > RUN_MAX.writes) break;
     if (waiter === first || state === 'gone') continue;
     if (draft.opcode === Opcode.APPEND) appendedBytes += (draft.value as string | Uint8Array).length;
     if (state !== 'ready' || signal?.aborted || appendedBytes > RUN_MAX.appendedBytes) break;
-    if (canCoalesce(first.draft, draft)) run.push(waiter);
-    else if (waiters.peak <= SHORT) break;
+    if (!isOrdinary(waiter) || draft.deadlineMs < first.draft.deadlineMs) break;
+    if (canCoalesce(first.draft, draft) || (isLong && canFold(first.draft, draft))) run.push(waiter);
+    else if (!isLong) break;
     else if (draft.opcode === Opcode.GET ? !isLagging : !commutes(first.draft, draft)) break;
   }
   return run;
@@ -62,10 +64,11 @@ export async function issueRun(run: readonly Waiter[], issue: (draft: Draft) => 
   try {
     response = await issue(draft);
   } catch (error) {
-    for (const waiter of others) waiter.state = 'ready';
+    for (const waiter of others) if (waiter.state === 'coalesced') waiter.state = 'ready';
     if (draft === first.draft || !(error instanceof HengeError)) throw error;
     if (SIZE_FAILURES.includes(error.code)) return issue(first.draft);
-    if (error.maybeApplied || !error.retryable) for (const waiter of others) fail(waiter, error);
+    if (error.maybeApplied || !error.retryable)
+      for (const waiter of others) if (waiter.draft.opcode !== Opcode.GET) fail(waiter, error);
     throw error;
   }
   for (const [at, waiter] of others.entries()) {
@@ -78,7 +81,7 @@ export async function issueRun(run: readonly Waiter[], issue: (draft: Draft) => 
 /** Whether `later` can join a run that begins with `first`. */
 function canCoalesce(first: Draft, later: Draft): boolean {
   const { opcode, flags, extras, extrasBytes } = first;
-  if (opcode !== later.opcode || flags !== later.flags || first.deadlineMs > later.deadlineMs) return false;
+  if (opcode !== later.opcode || flags !== later.flags) return false;
   const isEqualFrom = (at: number): boolean => extras.compare(later.extras, at, extrasBytes, at, extrasBytes) === 0;
   switch (opcode) {
     case Opcode.INCREMENT:
@@ -93,7 +96,10 @@ function canCoalesce(first: Draft, later: Draft): boolean {
     case Opcode.TOUCH:
       return first.answer === later.answer && (flags & IF_VERSION) === 0;
     case Opcode.SET:
-      return (flags & IF_ABSENT) !== 0 || ((flags & IF_VERSION) !== 0 && isEqualFrom(VERSION_AT));
+      return (flags & IF_VERSION) === 0
+        ? (flags & IF_ABSENT) !== 0 ||
+            ((flags & KEEP_TTL) !== 0 && !hasWrapper(first.encoding) && !hasWrapper(later.encoding))
+        : isEqualFrom(VERSION_AT);
     default:
       return first.answer === AnswerKind.VALUE && later.answer === AnswerKind.VALUE;
   }
@@ -110,9 +116,12 @@ function coalesce(drafts: readonly Draft[]): Coalesced {
   const first = drafts[0] as Draft;
   if (first.opcode === Opcode.INCREMENT) return sumOf(drafts, copyOfDraft(first));
   if (first.opcode === Opcode.APPEND) return concatenationOf(drafts, copyOfDraft(first));
-  if (first.opcode !== Opcode.TOUCH)
+  if (canFold(first, first)) return fold(drafts);
+  if (first.opcode === Opcode.DELETE || (first.flags & (IF_ABSENT | IF_VERSION)) !== 0)
     return { draft: first, resultOf: (response, at) => (at === 0 ? response : undefined) };
   const draft = Object.assign(copyOfDraft(drafts.at(-1) as Draft), { deadlineMs: first.deadlineMs });
+  // A missing key gets the time to live of the first set.
+  if (first.opcode === Opcode.SET) draft.extras.set(first.extras);
   return { draft, resultOf: (response) => response };
 }
 
@@ -137,9 +146,9 @@ function sumOf(drafts: readonly Draft[], draft: Draft): Coalesced {
   return { draft, resultOf };
 }
 
-/** The version just below, which no condition matches any more. */
+/** The version one tick earlier, which no condition matches any more. */
 const outdated = (version: Version): Version =>
-  (BigInt(`0x${version}`) - 1n).toString(16).padStart(version.length, '0') as Version;
+  (BigInt(`0x${version}`) - 0x1_0000n).toString(16).padStart(version.length, '0') as Version;
 
 function concatenationOf(drafts: readonly Draft[], draft: Draft): Coalesced {
   const parts = drafts.map(({ value }) => (typeof value === 'string' ? Buffer.from(value) : (value as Uint8Array)));

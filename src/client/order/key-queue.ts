@@ -8,7 +8,7 @@
  * write, since it can be repeated: if a write may have run after it, it waits for that write's end and asks again.
  *
  * Deadlines run while calls wait for the cluster, but not while they wait for this client's own work: compression, an
- * upload, a bulk call's window, or a burst that makes progress.
+ * upload, or a bulk call's window.
  */
 
 import { Opcode, Purpose, RequestFlag } from '../../protocol/index.js';
@@ -21,7 +21,7 @@ import type { Fleet } from '../routing/fleet.js';
 import { issueRun, runOf } from './coalescing.js';
 import type { KeyTable } from './key-table.js';
 import { isBlind, type StartedWrite, StartedWrites } from './started-writes.js';
-import { fail, lateError, type Waiter } from './waiter.js';
+import { fail, lateError, unansweredError, type Waiter } from './waiter.js';
 
 /** Hands writes to the fleet. */
 export interface Writer {
@@ -55,8 +55,6 @@ export interface Follower {
   readonly reject: Reject;
 }
 
-/** More waiting calls than these are a burst, for which throughput counts as for a bulk call. */
-const BURST = 256;
 /** A call that waited behind such a failure would have met it too. */
 const SHARED_FAILURES: readonly HengeErrorCode[] = ['NOT_READY', 'NOT_ENOUGH_REPLICAS', 'UNREACHABLE'];
 const NOW = Promise.resolve();
@@ -141,6 +139,7 @@ export class KeyQueue extends StartedWrites {
     const nowMs = fleet.now;
     for (const waiter of [...(this.#waiters ?? [])]) {
       const { draft, state } = waiter;
+      if (state === 'coalesced' && fleet.isOverdue(this.#deadlineOf(waiter))) fail(waiter, unansweredError(draft));
       if (state !== 'ready') continue;
       if (draft.opcode === Opcode.GET) {
         if (nowMs >= this.#deadlineOf(waiter) - draft.deadlineMs / 2) this.#start(waiter);
@@ -166,8 +165,7 @@ export class KeyQueue extends StartedWrites {
 
   #noteEnd(write: StartedWrite, error: Error | undefined): void {
     this.#failure = error instanceof HengeError && error.retryable ? error.code : undefined;
-    const isBurst = !this.isDisturbed && (this.#waiters?.peak ?? 0) > BURST;
-    if (this.#failure === undefined && (isBurst || isPacedHere(write))) this.#progressAt = this.parts.fleet.now;
+    if (this.#failure === undefined && isPacedHere(write)) this.#progressAt = this.parts.fleet.now;
   }
 
   #advance(): void {
@@ -230,9 +228,11 @@ export class KeyQueue extends StartedWrites {
     try {
       if (signal?.aborted) throw abortError(signal);
       const isAlone = draft.opcode !== Opcode.GET && this.last === undefined;
-      const run = isAlone ? runOf(this.#waiters as Fifo<Waiter>, this.parts.fleet.now) : [];
+      const run = isAlone
+        ? runOf(this.#waiters as Fifo<Waiter>, this.parts.fleet.now, this.parts.fleet.valueBytesMax ?? 0)
+        : [];
       waiter.state = 'gone';
-      draft.deadlineMs = this.#msLeft(waiter);
+      this.#shorten(waiter);
       if (this.overwrittenBy > (steps?.madeAs ?? Infinity) && isBlind(draft)) waiter.resolve(undefined);
       else if (run.length > 1 || this.#runsAlone(waiter)) this.#startAlone(waiter, run);
       else if (draft.opcode !== Opcode.GET || (isInTurn && this.#mayPipeline(draft)))
@@ -280,7 +280,8 @@ export class KeyQueue extends StartedWrites {
     const settle = (result: unknown): unknown => {
       // A write that meets a wrapper may take a second step, and its response may still wait for a quorum.
       const isBehind =
-        call?.wasAnsweredBy(last?.call?.pipeline) && (last?.isBlind || !hasWrapper(call.responseEncoding));
+        call?.wasAnsweredBy(last?.call?.pipeline) &&
+        (last?.isBlind || last?.state === 'ended' || !hasWrapper(call.responseEncoding));
       if (isPipelined && isBehind && disturbances === this.disturbances) return result;
       const again = Object.assign(new Draft(), { opcode, key, flags, answer, decoder, deadlineMs, mayHedge: false });
       again.encoding = Purpose.OWN;
@@ -299,8 +300,7 @@ export class KeyQueue extends StartedWrites {
     effects: number,
     first: Promise<unknown>,
   ): Promise<unknown> {
-    const issue = async (): Promise<unknown> =>
-      this.parts.fleet.issue(Object.assign(read.draft, { deadlineMs: this.#msLeft(read) }));
+    const issue = async (): Promise<unknown> => this.parts.fleet.issue(this.#shorten(read));
     return new Promise((resolve, reject) => {
       this.follow({ ...read, proceed: () => resolve(effects === this.effects ? first : issue()), reject });
     });
@@ -311,7 +311,7 @@ export class KeyQueue extends StartedWrites {
     const { writer } = this.parts;
     const write = this.add(draft, sequence);
     write.isUpload = writer.isUpload(draft);
-    write.madeAs = steps?.madeAs ?? sequence;
+    write.madeAs = steps?.madeAs ?? run.findLast((waiter) => isBlind(waiter.draft))?.sequence ?? sequence;
     const issue = async (one: Draft): Promise<unknown> =>
       steps?.run?.(one.deadlineMs) ?? (write.isUpload ? writer.upload(one) : writer.issue(one));
     const result = run.length > 1 ? issueRun(run, issue) : issue(draft);
@@ -323,11 +323,15 @@ export class KeyQueue extends StartedWrites {
     return Math.max(sinceMs, this.#progressAt) + draft.deadlineMs;
   }
 
-  /** @throws HengeError if no time is left */
-  #msLeft(waiter: Pick<Follower, 'draft' | 'sinceMs'>): number {
-    const msLeft = Math.ceil(this.parts.fleet.msLeft(this.#deadlineOf(waiter)));
-    if (msLeft <= 0) throw this.#lateError(waiter.draft);
-    return Math.min(msLeft, waiter.draft.deadlineMs);
+  /** Gives the draft the time that is left. @throws HengeError if a response could not come within it */
+  #shorten(waiter: Pick<Waiter, 'draft' | 'sinceMs'>): Draft {
+    const { fleet } = this.parts;
+    const { draft } = waiter;
+    const msLeft = Math.ceil(fleet.msLeft(this.#deadlineOf(waiter)));
+    draft.isShortened = 2 * msLeft < draft.deadlineMs;
+    if (draft.isShortened && msLeft <= fleet.roundTripMsOf(draft.key)) throw this.#lateError(draft);
+    draft.deadlineMs = Math.min(msLeft, draft.deadlineMs);
+    return draft;
   }
 
   #lateError(request: Pick<Draft, 'opcode' | 'key'>): Error {

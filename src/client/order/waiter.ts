@@ -1,5 +1,6 @@
 /** A call that cannot be sent yet, with a draft of its own. */
 
+import { isWrite } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Draft, Reject, Resolve } from '../calls/call.js';
 import { requestError } from '../calls/request-error.js';
@@ -36,6 +37,13 @@ export const heldBytesOf = ({ value }: Draft): number =>
 export function lateError(request: Pick<Draft, 'opcode' | 'key'>, code: HengeError['code'] = 'DEADLINE'): Error {
   const message = "the deadline passed behind this client's earlier calls on the key; the request did not run";
   return requestError(new HengeError(code, message), request, undefined);
+}
+
+export function unansweredError(draft: Draft): Error {
+  const error = new HengeError('DEADLINE', 'no answer came within the deadline', {
+    maybeApplied: isWrite(draft.opcode),
+  });
+  return requestError(error, draft, undefined);
 }
 
 export function fail(waiter: Waiter, error: Error): void {

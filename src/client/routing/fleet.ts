@@ -200,6 +200,12 @@ export class Fleet {
     return this.#deadlines.msLeft(deadlineAt);
   }
 
+  /** The time that the key's leader has lately needed at least; 0 if other copies may answer for it. */
+  roundTripMsOf(key: Key): number {
+    const link = this.#map.leaderOf(slotOf(key));
+    return link?.isDoubtful === false ? link.roundTrip.lastingMs : 0;
+  }
+
   isOverdue(deadlineAt: number): boolean {
     return this.#deadlines.isLongOverdue(deadlineAt);
   }
@@ -519,6 +525,7 @@ export class Fleet {
 
   #retry(call: Call, kind: MishapKind, status: number, from?: Failed): void {
     call.tracker?.returned();
+    call.wasLost ||= kind === 'lost';
     this.#budget.earn(this.#issued);
     this.#issued = 0;
     const { isWrite, attempts } = call;

@@ -3,9 +3,10 @@
  * memory, and count them. Nodes of a release without marks are cleared one by one.
  */
 
-import { Horizon, Opcode, RequestFlag } from '../../protocol/index.js';
+import { Horizon, Opcode, RequestFlag, Status } from '../../protocol/index.js';
 import { abortError } from '../base/abort.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
+import type { Sequel } from '../calls/call.js';
 import { spreadOf } from '../large/keys.js';
 import type { Fleet } from '../routing/fleet.js';
 import { askForStep, nodesOf, type Step } from './walk.js';
@@ -34,6 +35,11 @@ interface Progress {
 }
 
 const START: Progress = { cursor: 0n, horizon: 0n, deleted: 0 };
+/** A stalled worker may yet run the lost request, and delete later writes. The caller must know, as after any write. */
+const REPEATED_MARK: Sequel = {
+  isNeeded: (call, status) => call.wasLost && status === Status.OK,
+  run: () => Promise.reject(new HengeError('CONNECTION_LOST', 'its connection broke, so it may run a second time')),
+};
 
 /** The default deadline of the first step, which waits for every present node. Calls do not measure a demoted one. */
 export function markMsOf(fleet: Fleet, deadlineMs: number): number {
@@ -121,6 +127,7 @@ async function finish(fleet: Fleet, node: string, clear: Clear, from: Progress):
 
 async function advance(fleet: Fleet, node: string, clear: Clear, from: Progress): Promise<Progress> {
   const { extras } = await askForStep(fleet, node, { ...clear, opcode: Opcode.CLEAR, cursor: from.cursor }, (draft) => {
+    if (from === START) draft.sequel = REPEATED_MARK;
     draft.flags = clear.ackFlags;
     draft.extrasBytes = EXTRAS_BYTES;
     draft.extrasView.setBigUint64(HORIZON_AT, from.horizon, true);

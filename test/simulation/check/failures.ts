@@ -8,7 +8,24 @@ import { type Complaint, describeOperation, type Operation, type Span } from './
 export function checkFailures(operations: readonly Operation[], facts: Facts): Complaint[] {
   return operations
     .filter((one) => (one.outcome === 'failed' || one.outcome === 'unknown') && !mayFail(one, facts))
+    .filter(
+      (one) =>
+        !facts.excuses.allow(
+          'earlierWrite',
+          operations.some((other) => holdsUp(other, one) && mayFail(other, facts)),
+        ),
+    )
     .map((one) => `no fault explains the failure of ${describeOperation(one)}`);
+}
+
+function holdsUp(write: Operation, { client, key, beganMs }: Operation): boolean {
+  return (
+    write.kind !== 'get' &&
+    write.client === client &&
+    write.key === key &&
+    write.beganMs <= beganMs &&
+    beganMs < write.endedMs
+  );
 }
 
 function mayFail(call: Operation, facts: Facts): boolean {

@@ -78,6 +78,26 @@ it('of coalesced increments only the last has the current version, and only one 
   expect(ends.map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'rejected', 'fulfilled']);
 });
 
+it('sets with touches, reads, takes and deletes between them take a few requests', async () => {
+  const calls = Array.from({ length: 150 }, (_, n) => [
+    (cache: Henge) => cache.set('k', [{ n }, `${n}`, n][n % 3], { keepTtl: n % 2 === 1 }),
+    (cache: Henge) => [() => cache.take('k'), () => cache.delete('k')][n % 7]?.(),
+    (cache: Henge) => cache.touch('k', `${n + 1}h`),
+    (cache: Henge) => cache.get('k'),
+  ]).flat();
+  await using reference = fakeHenge();
+  const expected = [];
+  for (const call of calls) expected.push(await call(reference));
+  expect(await Promise.all(calls.map((call) => call(client)))).toEqual(expected);
+  expect(Math.round(Number(await client.ttl('k')) / 3_600_000)).toBe(150);
+  expect(server.seen.length).toBeLessThan(20);
+});
+
+it('a loaded value does not outlive a later clear', async () => {
+  await Promise.all([client.getOrSet('k', () => 'old'), client.clear()]);
+  expect(await client.has('k')).toBe(false);
+});
+
 it('a call keeps its own deadline behind a write with a longer one, and does not run', async () => {
   server.intercept = ({ opcode }) => (opcode === Opcode.SET ? { status: Status.NOT_READY } : 'serve');
   const first = client.set('k', 1);
