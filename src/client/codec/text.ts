@@ -62,7 +62,7 @@ export class TextCodec {
 
   /** The text in the bytes [from, to). Hot path: a short text allocates only its string. */
   decode(bytes: Buffer, from: number, to: number): string {
-    if (to - from < LONG_BYTES_MIN) return bytes.toString('utf8', from, to);
+    if (to - from < LONG_BYTES_MIN) return to === from ? '' : bytes.toString('utf8', from, to);
     if (this.#decoder !== undefined) return this.#decoder.decode(bytes.subarray(from, to));
     if (!this.#decodesSlowly) return bytes.toString('utf8', from, to);
     return to - from > PIECE_LENGTH_MAX ? this.#decodePieces(bytes, from, to) : this.#decodePiece(bytes, from, to);

@@ -51,7 +51,11 @@ export const knownMarker = (marker: Marker): TagRead => ({
 
 /** Hot path: no promise if the markers have arrived. Rejects if a marker cannot be read. */
 export function judge(moment: string, reads: readonly TagRead[]): Verdict | Promise<Verdict> {
-  return verdictSoFar(moment, reads) ?? judgeLater(moment, reads);
+  const verdict = verdictSoFar(moment, reads);
+  if (verdict !== undefined) return verdict;
+  // With several nodes a marker often comes a moment after its value.
+  const open = reads.find(({ marker }) => marker === undefined) as TagRead;
+  return open.answered.then(() => verdictSoFar(moment, reads) ?? judgeLater(moment, reads));
 }
 
 function verdictSoFar(moment: string, reads: readonly TagRead[]): Verdict | undefined {

@@ -27,7 +27,7 @@ export interface Asking {
 interface SharedRead {
   readonly read: MarkerRead;
   readonly asking: Asking;
-  readonly call: Call | undefined;
+  readonly call: Call;
 }
 
 export class Tags {
@@ -35,7 +35,7 @@ export class Tags {
   readonly invalidations: Invalidations;
   readonly loadStamps: LoadStamps;
   readonly #store: MarkerStore;
-  /** Reads that began in this tick, by scope and tag. */
+  /** Reads that began in this iteration of the event loop, by scope and tag. */
   #recent = new Map<string, Map<string, SharedRead>>();
   /** Reads of clocks for writes that have been called. */
   readonly #stamping = new Set<Promise<unknown>>();
@@ -97,7 +97,7 @@ export class Tags {
   /** Joins a read that has not left this process. An earlier one might miss an invalidation that has ended since. */
   #read(scope: string, tag: string, asking: Asking): MarkerRead {
     const known = this.#recent.get(scope)?.get(tag);
-    return known?.call?.isUnsent && isAlike(known.asking, asking) ? known.read : this.#fetch(scope, tag, asking);
+    return known?.call.isUnsent && isAlike(known.asking, asking) ? known.read : this.#fetch(scope, tag, asking);
   }
 
   #fetch(scope: string, tag: string, asking: Asking): MarkerRead {
@@ -111,12 +111,15 @@ export class Tags {
       return new MarkerRead(text, refill);
     }
     const level = asking.level === ReadFlag.QUORUM ? ReadFlag.QUORUM : ReadFlag.PRIMARY;
+    const isCrowded = this.fleet.isCrowded(key);
     const text = store.text(key, level, deadlineAt);
-    const call = this.fleet.sharedReads.last;
+    // On a crowded link the request waits in the store, and has no call yet.
+    const call = isCrowded ? undefined : this.fleet.sharedReads.last;
     const read = new MarkerRead(text, refill);
+    if (call === undefined) return read;
     let recent = this.#recent.get(scope);
     if (recent === undefined) {
-      if (this.#recent.size === 0) turns.nextTick(this.#forgetRecent);
+      if (this.#recent.size === 0) turns.setImmediate(this.#forgetRecent);
       recent = new Map();
       this.#recent.set(scope, recent);
     }

@@ -1,0 +1,73 @@
+/** When the batches of several links are written. */
+import { setImmediate as iteration } from 'node:timers/promises';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { Deadlines } from '../../../src/client/base/deadlines.js';
+import { takeTimeFrom } from '../../../src/client/base/timers.js';
+import { type Flushed, Flusher, HOLD_MS_MAX } from '../../../src/client/connection/flusher.js';
+
+const tick = (): Promise<void> => new Promise((resolve) => process.nextTick(resolve));
+
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] });
+  takeTimeFrom(globalThis);
+});
+
+afterEach(() => {
+  takeTimeFrom();
+  vi.useRealTimers();
+});
+
+/** A first wave has gone to so many nodes. `respond` lets some answer, and their callers write to all. */
+async function afterWave(nodes: number, last: Partial<Flushed> = {}) {
+  const flusher = new Flusher(
+    new Deadlines(
+      () => Date.now(),
+      () => false,
+    ),
+  );
+  const flush = vi.fn(() => true);
+  const usual = { wave: 'responded', isUrgent: false, isQuickBatch: true, roundTripMs: 1, flush } as const;
+  const links = Array.from(
+    { length: nodes },
+    (_, at): Flushed => ({ ...usual, endTick() {}, flushRenewals() {}, ...(at === nodes - 1 && last) }),
+  );
+  const write = (): Promise<void> => {
+    for (const link of links) flusher.schedule(link);
+    return tick();
+  };
+  const respond = async (from: number, to?: number): Promise<void> => {
+    for (const link of links.slice(from, to)) flusher.responded(link);
+    await write();
+  };
+  await write();
+  return { respond, waves: () => flush.mock.calls.length / nodes };
+}
+
+it.for([3, 6, 12])('with %i nodes the next wave goes right after the last response', async (nodes) => {
+  const { respond, waves } = await afterWave(nodes);
+  await respond(0, -1);
+  await iteration();
+  expect(waves()).toBe(1);
+  await respond(-1);
+  expect(waves()).toBe(2);
+});
+
+it.for([{ roundTripMs: 5 }, { isQuickBatch: false }, { isUrgent: true }])(
+  'no wave is held for a link with %o',
+  async (last) => {
+    const { respond, waves } = await afterWave(3, last);
+    await respond(0, -1);
+    await iteration();
+    expect(waves()).toBe(2);
+  },
+);
+
+it('a node that falls silent holds up one wave, and no further one', async () => {
+  const { respond, waves } = await afterWave(3);
+  await respond(0, -1);
+  await iteration();
+  vi.advanceTimersByTime(HOLD_MS_MAX);
+  expect(waves()).toBe(2);
+  await respond(0, -1);
+  expect(waves()).toBe(3);
+});
