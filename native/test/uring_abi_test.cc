@@ -26,7 +26,7 @@
       offsetof(io_cqring_offsets, tail), offsetof(io_cqring_offsets, ring_mask), offsetof(io_cqring_offsets, cqes),   \
       sizeof(io_uring_buf), offsetof(io_uring_buf, len), offsetof(io_uring_buf, bid), offsetof(io_uring_buf, resv),   \
       sizeof(io_uring_buf_reg), offsetof(io_uring_buf_reg, ring_entries), offsetof(io_uring_buf_reg, bgid),           \
-      sizeof(io_uring_getevents_arg), offsetof(io_uring_getevents_arg, ts)
+      sizeof(io_uring_getevents_arg), offsetof(io_uring_getevents_arg, ts), offsetof(io_uring_params, features)
 
 namespace henge {
 std::vector<uint64_t> ours() { return {URING_SETUP, URING_ENTER, URING_REGISTER, CONSTANTS, LAYOUTS}; }

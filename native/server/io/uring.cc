@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
+#include <ctime>
 
 namespace henge {
 
@@ -16,6 +17,9 @@ constexpr uint32_t COMPLETIONS = 8192;
 constexpr uint16_t BUFFERS_COUNT = 256;
 constexpr size_t BUFFER_BYTES = 16 * 1024;
 constexpr size_t LENT_BYTES = BUFFERS_COUNT * sizeof(io_uring_buf);
+// A thread is busy from 1,000 waits a second on, which bounds the time that sleeping in poll() can cost.
+constexpr int64_t WINDOW_MS = 100;
+constexpr uint32_t QUIET_WAITS_MAX = 100;
 
 // Memory that is shared with the kernel; without a descriptor this process's own.
 char* mapped(size_t bytes, int descriptor = -1, off_t offset = 0) {
@@ -34,12 +38,14 @@ Uring::~Uring() {
   if (lent_ != nullptr) munmap(lent_, LENT_BYTES);
 }
 
-bool Uring::open() {
+bool Uring::open(uint32_t hiddenFeatures) {
   params_.flags = IORING_SETUP_CQSIZE | IORING_SETUP_SUBMIT_ALL | IORING_SETUP_SINGLE_ISSUER |
                   IORING_SETUP_DEFER_TASKRUN;
   params_.cq_entries = COMPLETIONS;
   descriptor_ = static_cast<int>(syscall(URING_SETUP, OPERATIONS, &params_));
-  return descriptor_ >= 0 && map() && lendBuffers();
+  if (descriptor_ < 0 || !map() || !lendBuffers()) return false;
+  if ((params_.features & ~hiddenFeatures & IORING_FEAT_NO_IOWAIT) != 0) waitFlags_ |= IORING_ENTER_NO_IOWAIT;
+  return true;
 }
 
 bool Uring::map() {
@@ -94,8 +100,27 @@ io_uring_sqe& Uring::add(uint8_t opcode, int descriptor, uint64_t label) {
   return operation;
 }
 
-void Uring::submit(uint32_t count, int waitMs) {
-  enter(count, waitMs, IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG);
+void Uring::submit(uint32_t count, int waitMs) { enter(count, waitMs, waitFlags_); }
+
+// A descriptor stays ready until the next submit(), since operations run only then (IORING_SETUP_DEFER_TASKRUN).
+// Polling the ring itself, or an eventfd registered with it, will not do: kernels wake those late, or not at all.
+void Uring::submitAndPoll(std::vector<pollfd>* awaited, int waitMs) {
+  submit(0, 0);
+  if (*completedHead_ != __atomic_load_n(completedTail_, __ATOMIC_ACQUIRE)) return;
+  if (::poll(awaited->data(), awaited->size(), waitMs) != 0) submit(1, waitMs);
+}
+
+// Counts a wait, and says whether this window of time or the one before had many.
+bool Uring::isBusy() {
+  timespec now = {};
+  clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
+  const int64_t window = (now.tv_sec * 1000 + now.tv_nsec / 1'000'000) / WINDOW_MS;
+  if (window != window_) {
+    wasBusy_ = window == window_ + 1 && windowWaits_ > QUIET_WAITS_MAX;
+    window_ = window;
+    windowWaits_ = 0;
+  }
+  return ++windowWaits_ > QUIET_WAITS_MAX || wasBusy_;
 }
 
 // Without IORING_ENTER_GETEVENTS, operations that had to wait do not complete (IORING_SETUP_DEFER_TASKRUN).

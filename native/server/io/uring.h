@@ -1,10 +1,17 @@
 // The kernel's io_uring, by raw system calls: a queue of operations, a queue of completions, and buffers for received
 // bytes. For one thread only.
+//
+// Linux counts a thread that sleeps in io_uring as waiting for a disk, and shows its idle core as iowait. Since 6.15 a
+// flag turns that off. On older kernels a quiet thread sleeps in poll() instead. That takes two more system calls, so
+// a busy thread sleeps in the ring there, and its pauses still count as iowait.
 #pragma once
+
+#include <poll.h>
 
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
+#include <vector>
 
 #include "uring_abi.h"
 
@@ -17,8 +24,9 @@ class Uring {
   Uring(const Uring&) = delete;
   Uring& operator=(const Uring&) = delete;
 
-  // False, with errno set: the kernel is too old, forbids io_uring, or has no resources left.
-  bool open();
+  // False, with errno set: the kernel is too old, forbids io_uring, or has no resources left. Tests hide features
+  // to get the behaviour of an older kernel.
+  bool open(uint32_t hiddenFeatures = 0);
   bool isOpen() const { return lent_ != nullptr; }
 
   // Adds an operation, which the caller fills in. If the queue is full, the operations before it are submitted. Of
@@ -26,6 +34,10 @@ class Uring {
   io_uring_sqe& add(uint8_t opcode, int descriptor, uint64_t label);
   // Submits all operations, and waits for `count` completions, but at most `waitMs`.
   void submit(uint32_t count, int waitMs);
+  // To be called once before each wait. True: the wait would count as iowait, and the thread is quiet.
+  bool prefersPoll() { return (waitFlags_ & IORING_ENTER_NO_IOWAIT) == 0 && !isBusy(); }
+  // Like submit(1, waitMs), but sleeps in poll(). `awaited` must have every descriptor for which an operation waits.
+  void submitAndPoll(std::vector<pollfd>* awaited, int waitMs);
 
   // Calls `use(completion)` for every completion that is ready. look() leaves them there; take() does not.
   template <typename Use>
@@ -48,6 +60,7 @@ class Uring {
 
  private:
   void enter(uint32_t count, int waitMs, uint32_t flags);
+  bool isBusy();
   bool map();
   bool lendBuffers();
   void lend(uint16_t buffer);
@@ -67,6 +80,12 @@ class Uring {
   char* buffers_ = nullptr;
   io_uring_buf* lent_ = nullptr;
   uint16_t lentTail_ = 0;
+  uint32_t waitFlags_ = IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG;
+
+  // For kernels without IORING_ENTER_NO_IOWAIT.
+  int64_t window_ = 0;
+  uint32_t windowWaits_ = 0;
+  bool wasBusy_ = false;  // in the window before
 };
 
 }  // namespace henge

@@ -30,6 +30,9 @@ constexpr uint32_t IORING_ASYNC_CANCEL_ALL = 1U << 0;
 constexpr uint32_t IORING_ASYNC_CANCEL_ANY = 1U << 2;
 constexpr uint32_t IORING_CQE_F_BUFFER = 1U << 0;
 constexpr uint32_t IORING_CQE_BUFFER_SHIFT = 16;
+// Since Linux 6.15.
+constexpr uint32_t IORING_FEAT_NO_IOWAIT = 1U << 17;
+constexpr uint32_t IORING_ENTER_NO_IOWAIT = 1U << 7;
 
 struct io_uring_sqe {
   uint8_t opcode, flags;
@@ -59,7 +62,7 @@ struct io_cqring_offsets {
 };
 
 struct io_uring_params {
-  uint32_t sq_entries, cq_entries, flags, unused[7];
+  uint32_t sq_entries, cq_entries, flags, sq_thread_cpu, sq_thread_idle, features, unused[4];
   io_sqring_offsets sq_off;
   io_cqring_offsets cq_off;
 };

@@ -42,6 +42,9 @@ constexpr int LONG_CHUNK_BYTES = 16 * 1024;
 // The most that is read at once of another node's long frame: a whole batch of items.
 constexpr size_t REST_BYTES_MAX = 256 * 1024;
 
+// The time of poll() grows with its descriptors. With more than these, a quiet thread accepts iowait (uring.h).
+constexpr size_t POLLED_MAX = 256;
+
 constexpr int PROBE_MS_MAX = 1'000;
 constexpr size_t FETCHED_MAX = 16;  // at once; Worker::prepare() takes no more
 
@@ -91,8 +94,12 @@ class UringSockets final : public Sockets {
     return done == 4;
   }
 
-  void attend(int descriptor) override { attended_.push_back(descriptor); }
+  void attend(int descriptor) override {
+    allAttended_.push_back(descriptor);
+    attended_.push_back(descriptor);
+  }
   void ignore(int descriptor) override {
+    allAttended_.erase(std::remove(allAttended_.begin(), allAttended_.end(), descriptor), allAttended_.end());
     attended_.erase(std::remove(attended_.begin(), attended_.end(), descriptor), attended_.end());
     cancelled_.push_back(labelOf(Kind::READY, descriptor));
   }
@@ -111,7 +118,8 @@ class UringSockets final : public Sockets {
     ready_.clear();
     const uint32_t immediate = prepare();
     if (!queued_.empty()) ms = 0;
-    uring_.submit(ms > 0 ? immediate + 1 : 0, ms);
+    if (ms > 0 && uring_.prefersPoll() && listAwaited()) uring_.submitAndPoll(&awaited_, ms);
+    else uring_.submit(ms > 0 ? immediate + 1 : 0, ms);
     fetchAhead();
     uring_.take([this](const io_uring_cqe& done) { use(done); });
     // If there were more sends than the queue of completions holds, takes the rest. All results must be known before
@@ -203,6 +211,18 @@ class UringSockets final : public Sockets {
     for (const int descriptor : std::exchange(attended_, {}))
       poll(descriptor, POLLIN, labelOf(Kind::READY, descriptor));
     return sending_ + static_cast<uint32_t>(cancelled.size());
+  }
+
+  // Lists the descriptors for which operations wait. False: they are too many.
+  bool listAwaited() {
+    awaited_.clear();
+    for (const int descriptor : allAttended_) awaited_.push_back({descriptor, POLLIN, 0});
+    for (const Socket& socket : sockets_) {
+      const auto events = static_cast<short>((socket.isReceiving ? POLLIN : 0) | (socket.isPolled ? POLLOUT : 0));
+      if (socket.connection >= 0 && events != 0) awaited_.push_back({socket.descriptor, events, 0});
+      if (awaited_.size() > POLLED_MAX) return false;
+    }
+    return true;
   }
 
   void enqueue(Socket& socket) {
@@ -345,6 +365,8 @@ class UringSockets final : public Sockets {
   std::vector<uint64_t> cancelled_;  // labels of operations to be cancelled
   uint32_t sending_ = 0;             // sends in flight
   std::vector<int> attended_;        // descriptors to be polled
+  std::vector<int> allAttended_;     // those, and the ones whose poll is in flight
+  std::vector<pollfd> awaited_;
   std::vector<int> ready_;
   std::unique_ptr<char[]> rest_;  // for receiveRest()
 };
