@@ -4,18 +4,21 @@
  */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { connect as openSocket, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { connect as openTls } from 'node:tls';
 import { promisify } from 'node:util';
 import type { Host } from '../../rig/network/index.js';
 import { freePort } from '../../rig/ports.js';
 import { launch, type Target } from '../../rig/process.js';
 import { SLOTS, slotOf } from '../../src/ring/index.js';
 import type { Context } from '../suite.js';
+import type { TlsFiles } from './certificate.js';
+import { tlsSettings } from './redis-tls.js';
 
 const HOST = '127.0.0.1';
 const CREATE_MS_MAX = 30_000;
@@ -37,6 +40,8 @@ export interface RedisClusterOptions {
   readonly prefix?: readonly string[];
   /** The hosts that get the servers in turn; this machine's loopback device by default. */
   readonly hosts?: readonly Host[] | undefined;
+  /** For every link. Such a cluster has no `fill`. */
+  readonly tls?: TlsFiles | undefined;
   /** Further settings, such as `cluster-node-timeout`. */
   readonly settings?: Readonly<Record<string, string | number>>;
 }
@@ -222,13 +227,14 @@ export class RedisCluster {
     const folder = await mkdtemp(join(tmpdir(), 'henge-bench-redis-'));
     this.#context.defer(() => rm(folder, { recursive: true, force: true }));
     const [port, busPort] = [await freePort(), await freePort()];
-    const { hosts } = this.#options;
+    const { hosts, tls } = this.#options;
     const host = hosts?.[this.#servers.length % hosts.length];
     const settings = {
       port,
       bind: host?.ip ?? HOST,
       // Only this machine reaches the rig's hosts.
       ...(host && { 'protected-mode': 'no' }),
+      ...(tls && tlsSettings(tls, port)),
       'cluster-enabled': 'yes',
       'cluster-port': busPort,
       save: '',
@@ -285,7 +291,9 @@ export class RedisCluster {
    * @throws Error if the server answers with one
    */
   async #ask({ host, port }: Endpoint, ...words: Words): Promise<string> {
-    const socket = openSocket({ port, host, noDelay: true });
+    const { tls } = this.#options;
+    const socket = tls ? openTls({ port, host, ca: await readFile(tls.ca) }) : openSocket({ port, host });
+    socket.setNoDelay();
     socket.write(`${words.join(' ')}\r\nQUIT\r\n`);
     const reply = (await text(socket)).slice(0, -OK_BYTES);
     if (reply.startsWith('-')) throw new Error(`${words.join(' ')} was refused: ${reply.slice(1).trim()}`);
@@ -293,7 +301,9 @@ export class RedisCluster {
   }
 
   async #cli(...words: Words): Promise<string> {
-    const { stdout } = await promisify(execFile)(this.#options.cli ?? 'redis-cli', words.map(String));
+    const { cli = 'redis-cli', tls } = this.#options;
+    const secure = tls ? ['--tls', '--cacert', tls.ca] : [];
+    const { stdout } = await promisify(execFile)(cli, [...secure, ...words.map(String)]);
     return stdout.trim();
   }
 }

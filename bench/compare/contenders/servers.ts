@@ -11,6 +11,7 @@ import type { Context } from '../../suite.js';
 import type { TlsFiles } from '../../targets/certificate.js';
 import { BenchCluster } from '../../targets/cluster.js';
 import { RedisCluster } from '../../targets/redis-cluster.js';
+import { tlsSettings } from '../../targets/redis-tls.js';
 import { CLIENTS, type ClientName, clientsOf } from './clients.js';
 import { serverPrefix } from './conditions.js';
 import type { Access } from './drivers.js';
@@ -26,7 +27,7 @@ export interface Shape {
   readonly memoryBytes: number;
   /** A host for each node of a cluster; this machine's loopback device by default. */
   readonly hosts?: readonly Host[];
-  /** For clients and replication. Redis Cluster and memcached ignore it. */
+  /** For clients and replication. memcached ignores it. */
   readonly tls?: TlsFiles;
   /** A single Redis master and its replicas get the cores of so many nodes; of one by default. */
   readonly cores?: number;
@@ -159,7 +160,7 @@ async function startRedis(context: Context, { program, shape, tuning }: Order): 
   if (nodes > 1) {
     const { server, cli = 'redis-cli' } = program;
     const prefix = serverPrefix(nodes, { needsSession: true });
-    const options = { replicas: copies - 1, server, cli, prefix, settings, hosts };
+    const options = { replicas: copies - 1, server, cli, prefix, settings, hosts, tls: shape.tls };
     const redis = await RedisCluster.start(context, nodes, options);
     return { redis, seeds: redis.seeds, roots: () => redis.servers.map(({ pid }) => pid), stop: () => redis.stop() };
   }
@@ -192,15 +193,7 @@ async function startRedisServer(
     bind: host?.ip ?? LOOPBACK,
     // Only this machine reaches the rig's hosts.
     ...(host && { 'protected-mode': 'no' }),
-    ...(tls && {
-      port: 0,
-      'tls-port': port,
-      'tls-cert-file': tls.cert,
-      'tls-key-file': tls.key,
-      'tls-ca-cert-file': tls.ca,
-      'tls-auth-clients': 'no',
-      'tls-replication': 'yes',
-    }),
+    ...(tls && tlsSettings(tls, port)),
     save: '',
     appendonly: 'no',
     dir,
