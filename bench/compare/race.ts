@@ -12,6 +12,8 @@ export interface Race<Side, Result> {
   readonly sides: readonly Side[];
   /** These play after the others in every round. They rank nobody, and never leave. */
   readonly baselines?: readonly Side[];
+  /** A peer leaves only for a better one of its group. By default all are one group. */
+  readonly groupOf?: ((side: Side) => string) | undefined;
   /** The first one ranks the peers. */
   readonly measures: readonly Measure<Result>[];
   readonly rounds: RoundLimits;
@@ -44,7 +46,7 @@ const CUTS = new Map([
 /** Resolves to the results of each side. Those of a peer that left early pair with the first of the others. */
 export async function race<Side, Result>(order: Race<Side, Result>): Promise<Map<Side, Result[]>> {
   const { sides, baselines = [], measures, rounds, untilMs, play, now = () => performance.now() } = order;
-  const enter = (side: Side) => ({ side, results: [] as Result[] });
+  const enter = (side: Side) => ({ side, group: order.groupOf?.(side), results: [] as Result[] });
   const [henge, ...others] = sides.map(enter);
   const floors = baselines.map(enter);
   if (henge === undefined) return new Map();
@@ -55,7 +57,10 @@ export async function race<Side, Result>(order: Race<Side, Result>): Promise<Map
     const turns = [...(round % 2 === 0 ? lineUp : lineUp.toReversed()), ...floors];
     for (const { side, results } of turns) results.push(await play(side, round));
     const turnMs = (now() - beganMs) / turns.length;
-    peers = survivors(henge, peers, measures);
+    peers = peers.filter((peer, _, all) => {
+      const rivals = all.filter(({ group }) => group === peer.group);
+      return survivors(henge, rivals, measures).includes(peer);
+    });
     if (round + 1 < rounds.min) continue;
     const isNarrow = (peer: Entrant<Result>) =>
       measures.every((one) => marginOf(leadOf(henge, peer, one)) <= MARGIN_MAX);

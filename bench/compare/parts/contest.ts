@@ -18,6 +18,8 @@ export interface Contest<Result> extends Pick<Case, 'workload' | 'copies'> {
   readonly entrants: readonly Entrant<Result>[];
   readonly figures: readonly Figure<Result>[];
   readonly rounds: RoundLimits;
+  /** The best entrant of each group runs to the end. */
+  readonly groupOf?: (entrant: { readonly contender: Contender }) => string;
 }
 
 export interface Entrant<Result> {
@@ -27,9 +29,10 @@ export interface Entrant<Result> {
 
 export async function contest<Result>(context: CompareContext, order: Contest<Result>) {
   const { label, entrants, figures, rounds } = order;
-  const results = await race({
+  const results = await race<Entrant<Result>, Result>({
     sides: entrants.filter(({ contender }) => !contender.isBaseline),
     baselines: entrants.filter(({ contender }) => contender.isBaseline),
+    groupOf: order.groupOf,
     measures: figures,
     rounds,
     untilMs: context.untilMs,

@@ -45,6 +45,12 @@ describe(`a race (seed ${SEED})`, () => {
     expect(counts).toEqual({ henge: 12, peer: 12, floor: 12 });
   });
 
+  test('keeps the best peer of each group to the end', async () => {
+    const changes = { groupOf: (side: string) => side.charAt(0), rounds: { min: 12, max: 12 } };
+    const { counts } = await machine()({ henge: 2, a: 100, b1: 10, b2: 1 }, 0.01, changes);
+    expect(counts).toEqual({ henge: 12, a: 12, b1: 12, b2: 3 });
+  });
+
   test('takes more rounds on a noisier machine, and as many whoever leads', async () => {
     const roundsAt = async (peer: number, noise: number) => (await machine()({ henge: 100, peer }, noise)).counts.henge;
     const noisy = await roundsAt(100, 0.1);
