@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { APP_PARTS } from '../../bench/compare/apps/index.js';
-import { findProgram, PEERS } from '../../bench/compare/contenders/index.js';
+import { findProgram, PEERS, visitorCores } from '../../bench/compare/contenders/index.js';
 import { ALL_PARTS } from '../../bench/compare/index.js';
 import { diffFiles } from '../../bench/diff.js';
 import { fill } from '../../bench/load/native.js';
@@ -194,15 +194,28 @@ describe('the compiled harness', () => {
       const { report } = await compare([part]);
 
       const peer = ['redis', 'valkey'].filter((name) => !missing.some((one) => one === name)).slice(0, 1);
-      const sides = ['henge', ...peer, ...(isDeployed ? [] : ['memory'])];
+      const formsOf = (workload: string): string[] => {
+        if (!isDeployed) return ['node-redis/1x1/app'];
+        return [
+          'node-redis/1x2/app',
+          ...(/near/.test(workload) ? [] : ['node-redis/3x2/app']),
+          ...(/near|keyv|next/.test(workload) ? [] : ['ioredis-auto/3x2/app']),
+          ...(/sessionWrite|lock/.test(workload) ? ['node-redis/1x2/app/wait'] : []),
+        ];
+      };
+      const workloads = [...WORKLOADS[app], ...(part === 'calls-deployed' ? ['/near'] : [])];
       const metrics = ['rate', 'cpuPerCall', ...(isDeployed ? ['p50'] : [])];
       expect(report.cases.map(({ id }) => id)).toEqual(
-        WORKLOADS[app].flatMap((workload) => metrics.map((metric) => `${part}${workload}/${metric}`)),
+        workloads.flatMap((workload) => metrics.map((metric) => `${part}${workload}/${metric}`)),
       );
-      for (const { rounds } of report.cases) {
-        const counts = Object.entries(rounds).map(([id, all]) => [id.split('/')[0], all.filter(Boolean).length]);
+      for (const { workload, rounds } of report.cases) {
+        const peers = peer.flatMap((name) => formsOf(workload).map((form) => `${name}/${form}`));
+        const sides = isDeployed ? ['henge/3x2/app', ...peers] : ['henge/1x1/app', ...peers, 'memory/app'];
+        const counts = Object.entries(rounds).map(([id, all]) => [id, all.filter(Boolean).length]);
         expect(counts).toEqual(sides.map((side) => [side, 3]));
       }
+      const visitors = app === 'calls' ? undefined : visitorCores(isDeployed ? 3 : 1).join();
+      expect(report.settings[`Cores of the visitors in ${part}`]).toBe(visitors);
       const servers = report.contenders.filter(({ isBaseline }) => !isBaseline);
       for (const { settings } of servers) expect(settings['Copies in sync']).toBe(isDeployed ? '2' : '1');
       expect(report.notes?.join('\n')).not.toContain('NOT equal');

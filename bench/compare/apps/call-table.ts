@@ -11,6 +11,11 @@ export interface Call {
   readonly isMiss?: true;
   /** A quick run has it too. */
   readonly isQuick?: true;
+  /** Henge writes at `quorum`, so a deployment also has Redis with `WAIT 1`. */
+  readonly isQuorum?: true;
+  /** The clients keep values in the app's memory. Only a deployment has it. */
+  readonly isNear?: true;
+  readonly needsNodeRedis?: true;
   /** Makes the function that is measured, which resolves to the id that it was given. */
   open(stores: Stores, load: Load): Measured | Promise<Measured>;
 }
@@ -19,24 +24,23 @@ export interface Call {
 type Load = (id: number) => Promise<Product>;
 export type Measured = (id: number) => Promise<number>;
 
+/** Two sides may share their servers. Neither may fill the other's misses, or take its locks. */
+const SIDE = `${process.pid}:`;
+
 /** By the names in the ids of their cases. */
 export const CALLS = {
-  get: {
-    label: 'get',
-    open: (stores, load) => async (id) => {
-      const found = await stores.get<Product>(`get:${id}`);
-      if (found !== undefined) return found.id;
-      await stores.set(`get:${id}`, await load(id));
-      return id;
-    },
-  },
+  get: { label: 'get', open: plainGet('get') },
   hit: { label: 'getOrSet hit', isQuick: true, open: readThrough((id) => `hit:${id}`) },
-  miss: { label: 'getOrSet miss', isMiss: true, isQuick: true, open: readThrough((_, call) => `miss:${call}`) },
+  miss: { label: 'getOrSet miss', isMiss: true, isQuick: true, open: readThrough((_, call) => `miss:${SIDE}${call}`) },
   taggedHit: { label: 'tagged hit', isQuick: true, open: readThrough((id) => `taggedHit:${id}`, tagsOf) },
-  taggedMiss: { label: 'tagged miss', isMiss: true, open: readThrough((_, call) => `taggedMiss:${call}`, tagsOf) },
+  taggedMiss: {
+    label: 'tagged miss',
+    isMiss: true,
+    open: readThrough((_, call) => `taggedMiss:${SIDE}${call}`, tagsOf),
+  },
   sessionRead: { label: 'session read', isQuick: true, open: visit('read') },
   sessionRenewal: { label: 'session renewal', open: visit('renewal') },
-  sessionWrite: { label: 'session write', open: visit('write') },
+  sessionWrite: { label: 'session write', isQuorum: true, open: visit('write') },
   limiter: {
     label: 'rate limiter',
     async open(stores) {
@@ -47,6 +51,7 @@ export const CALLS = {
   },
   keyv: {
     label: 'Keyv get',
+    needsNodeRedis: true,
     open(stores, load) {
       const keyv = stores.keyv();
       return async (id) => {
@@ -57,10 +62,25 @@ export const CALLS = {
       };
     },
   },
-  lock: { label: 'free lock', open: (stores) => (id) => stores.withLock(`lock:${id}`, async () => id) },
+  lock: {
+    label: 'free lock',
+    isQuorum: true,
+    open: (stores) => (id) => stores.withLock(`lock:${SIDE}${id}`, async () => id),
+  },
+  // It comes last: a near cache hears every write, which would slow the other calls.
+  near: { label: 'get with near cache', isNear: true, open: plainGet('near') },
 } as const satisfies Record<string, Call>;
 
 export type CallName = keyof typeof CALLS;
+
+function plainGet(prefix: string): Call['open'] {
+  return (stores, load) => async (id) => {
+    const found = await stores.get<Product>(`${prefix}:${id}`);
+    if (found !== undefined) return found.id;
+    await stores.set(`${prefix}:${id}`, await load(id));
+    return id;
+  };
+}
 
 function readThrough(keyOf: (id: number, call: number) => string, tags?: typeof tagsOf): Call['open'] {
   return (stores, load) => {

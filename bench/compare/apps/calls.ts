@@ -1,11 +1,11 @@
 /** The calls of call-table.ts, one after the other. Each side makes all of them from one process, as an app does. */
 import type { Case } from '../../../src/bench/report/index.js';
 import { answerOf, forkScript } from '../../load/child.js';
-import { shareOf } from '../part.js';
+import { type CompareContext, shareOf } from '../part.js';
 import { CALLS, type Call, type CallName } from './call-table.js';
 import type { Order } from './calls-process.js';
-import { bySize, type Loop, type Run, raceApps } from './rounds.js';
-import type { App } from './stage.js';
+import { bySize, type Loop, type Run, type Runner, raceApps } from './rounds.js';
+import { type App, isOnIoredis, type Side, type Stage } from './stage.js';
 
 /** Fewer than the keys, so that no two calls want the same lock. */
 const IN_FLIGHT = 64;
@@ -17,7 +17,7 @@ const SIZES = {
 
 export const callsApp: App = {
   name: 'calls',
-  seconds: { full: { local: 100, deployed: 90 }, quick: { local: 28, deployed: 28 } },
+  seconds: { full: { local: 100, deployed: 190 }, quick: { local: 28, deployed: 50 } },
   packages: ['express-session', 'connect-redis', 'rate-limit-redis', 'keyv', '@keyv/redis'],
   settings: { Calls: `${IN_FLIGHT} in flight, on values of about 380 bytes; a tagged value has two tags` },
   notes: [
@@ -29,24 +29,43 @@ export const callsApp: App = {
   async measure(context, stage) {
     const size = bySize(context, SIZES);
     const isShort = context.isQuick && !context.isTiny;
-    const calls = (Object.entries(CALLS) as [CallName, Call][]).filter(([, call]) => !isShort || call.isQuick);
-    const runners = [];
-    for (const { contender, backend } of stage.sides) {
-      const child = forkScript(context, 'compare/apps/calls-process', backend, 'load');
-      await answerOf(child);
-      const ask = <T>(order: Order): Promise<T> => {
-        child.send(order);
-        return answerOf<T>(child);
-      };
-      runners.push({ contender, ask, run: (loop: Loop) => ask<Run>(loop) });
-    }
+    const calls = (Object.entries(CALLS) as [CallName, Call][]).filter(
+      ([, call]) => (!isShort || call.isQuick) && sidesOf(stage, call).length > 0,
+    );
+    const callers = new Map<Side, Caller>();
     const cases: Case[] = [];
-    for (const [index, [call, { label }]] of calls.entries()) {
+    for (const [index, [call, entry]] of calls.entries()) {
       const share = shareOf(context, 1 / (calls.length - index));
-      for (const { ask } of runners) await ask({ call, keys: size.keys });
-      const order = { workload: `${stage.name}/${call}`, label, inFlight: IN_FLIGHT, size, runners };
+      const runners: Caller[] = [];
+      for (const side of sidesOf(stage, entry)) {
+        const caller = callers.get(side) ?? (await start(context, side));
+        callers.set(side, caller);
+        await caller.ask({ call, keys: size.keys });
+        runners.push(caller);
+      }
+      const order = { workload: `${stage.name}/${call}`, label: entry.label, inFlight: IN_FLIGHT, size, runners };
       cases.push(...(await raceApps(share, stage, { ...order, noun: 'call' })));
     }
     return cases;
   },
 };
+
+interface Caller extends Runner {
+  ask<T>(order: Order): Promise<T>;
+}
+
+function sidesOf({ sides, waitingSides, nearSides }: Stage, call: Call): readonly Side[] {
+  if (call.isNear) return nearSides;
+  if (call.isQuorum) return [...sides, ...waitingSides];
+  return call.needsNodeRedis ? sides.filter((side) => !isOnIoredis(side)) : sides;
+}
+
+async function start(context: CompareContext, { contender, backend }: Side): Promise<Caller> {
+  const child = forkScript(context, 'compare/apps/calls-process', backend, 'load');
+  await answerOf(child);
+  const ask = <T>(order: Order): Promise<T> => {
+    child.send(order);
+    return answerOf<T>(child);
+  };
+  return { contender, ask, run: (loop: Loop) => ask<Run>(loop) };
+}

@@ -16,7 +16,7 @@ const SIZES = {
 
 export const expressApp: App = {
   name: 'express',
-  seconds: { full: { local: 50, deployed: 40 }, quick: { local: 25, deployed: 25 } },
+  seconds: { full: { local: 50, deployed: 65 }, quick: { local: 25, deployed: 45 } },
   packages: ['express', 'express-session', 'express-rate-limit', 'connect-redis', 'rate-limit-redis'],
   settings: {
     'Express app':
@@ -27,6 +27,7 @@ export const expressApp: App = {
   async measure(context, stage) {
     const runners: Runner[] = [];
     for (const side of stage.sides) runners.push(await start(context, side));
+    stage.pinVisitors();
     const order = { workload: stage.name, label: 'Express app', inFlight: VISITORS, runners };
     return raceApps(context, stage, { ...order, noun: 'request', size: bySize(context, SIZES) });
   },

@@ -22,13 +22,13 @@ function partOf(app: App, form: Form): Part {
     async run(context) {
       const obstacle = form === 'deployed' ? obstacleToShaping() : undefined;
       if (obstacle !== undefined) return { notes: [`The part "${name}" was not measured: ${obstacle}.`] };
-      for (const one of ['redis', ...app.packages]) {
+      for (const one of ['redis', ...(form === 'deployed' ? ['ioredis'] : []), ...app.packages]) {
         context.version(one === 'redis' ? 'node-redis' : one, packageVersion(one) ?? 'unknown');
       }
       context.progress(`${name}: starting the servers`);
       const stage = await openStage(context, name, form);
       const cases = await app.measure(context, stage);
-      const { contenders, settings, notes } = await stage.describe();
+      const { contenders, settings, notes } = await stage.describe(cases);
       return { cases, contenders, settings: { ...app.settings, ...settings }, notes: [...notes, ...app.notes] };
     },
   };

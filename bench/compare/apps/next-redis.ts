@@ -7,10 +7,13 @@ import { deserialize, serialize } from 'node:v8';
 import { RESP_TYPES } from 'redis';
 import type { ResponseEntry, WriteContext } from '../../../src/adapters/next/index.js';
 import { type Remote, TTL_MS } from './stores/index.js';
-import { connectRedis } from './stores/redis-client.js';
+import { connectCluster, connectRedis } from './stores/redis-client.js';
 
-const client = await connectRedis(JSON.parse(process.env.CACHE_BACKEND ?? '') as Remote);
-const redis = client.withTypeMapping({ [RESP_TYPES.BLOB_STRING]: Buffer });
+const remote = JSON.parse(process.env.CACHE_BACKEND ?? '') as Remote;
+const asBytes = { [RESP_TYPES.BLOB_STRING]: Buffer };
+const redis = remote.clusterClient
+  ? (await connectCluster(remote)).withTypeMapping(asBytes)
+  : (await connectRedis(remote)).withTypeMapping(asBytes);
 
 export default class RedisCacheHandler {
   async get(key: string): Promise<ResponseEntry | null> {

@@ -57,10 +57,13 @@ export async function raceApps(context: CompareContext, { form, copies }: Stage,
   const isDeployed = form === 'deployed';
   const label = isDeployed ? `${order.label}, deployed` : order.label;
   const loop = { durationMs: size.roundMs, inFlight };
-  for (const { contender, run } of runners) {
+  const warm = ({ contender, run }: Runner): Promise<void> => {
     context.progress(`${label}: warm-up, ${contender.name}`);
-    await warmUp(size.warmUpCalls, () => run(loop));
-  }
+    return warmUp(size.warmUpCalls, () => run(loop));
+  };
+  // Deployed calls spend much of their time on the network, so the sides can share the cores meanwhile.
+  if (isDeployed && noun === 'call') await Promise.all(runners.map(warm));
+  else for (const runner of runners) await warm(runner);
   const figures: Figure<Round>[] = [
     {
       metric: 'rate',
@@ -89,7 +92,8 @@ export async function raceApps(context: CompareContext, { form, copies }: Stage,
     }),
   }));
   const rounds = bySize(context, ROUNDS);
-  return (await contest(context, { workload, copies, label, entrants, figures, rounds })).cases;
+  const groupOf = ({ contender }: Pick<Runner, 'contender'>): string => contender.server;
+  return (await contest(context, { workload, copies, label, entrants, figures, rounds, groupOf })).cases;
 }
 
 /** A pause of the machine may outlast a short loop before its first call. Such a loop has no figures. */

@@ -1,7 +1,7 @@
 /**
  * The servers behind an app, in two forms. `local` is one node against one Redis, with the app's own memory as the
- * floor. `deployed` is three nodes with two copies against Redis with a replica, each on a host of its own, with TLS
- * and a delay on every link.
+ * floor. `deployed` is three nodes with two copies against Redis with a replica and against Redis Cluster, on three
+ * hosts with TLS and a delay on every link.
  */
 import { Network } from '../../../rig/network/index.js';
 import type { Case, Contender } from '../../../src/bench/report/index.js';
@@ -13,13 +13,16 @@ import {
   differencesOf,
   inspect,
   onServerCores,
+  ownCores,
+  pinSelf,
   type Servers,
   type Shape,
   startServers,
+  visitorCores,
 } from '../contenders/index.js';
 import type { CompareContext, PartResult } from '../part.js';
 import { MIB } from '../parts/footprint.js';
-import type { Backend } from './stores/index.js';
+import type { Backend, Remote } from './stores/index.js';
 
 export type Form = 'local' | 'deployed';
 
@@ -41,8 +44,14 @@ export interface Stage {
   readonly copies: number;
   /** Henge first. */
   readonly sides: readonly Side[];
-  /** Reads back the conditions of the servers. */
-  describe(): Promise<Required<Pick<PartResult, 'contenders' | 'settings' | 'notes'>>>;
+  /** In a deployment: Redis with `WAIT 1`. */
+  readonly waitingSides: readonly Side[];
+  /** In a deployment: Henge and the single Redis, with caches in their clients. */
+  readonly nearSides: readonly Side[];
+  /** Keeps this process off the app's cores until the part ends. Start the apps first: they choose among its cores. */
+  pinVisitors(): void;
+  /** Reads back the conditions of the sides of these cases. */
+  describe(cases: readonly Case[]): Promise<Required<Pick<PartResult, 'contenders' | 'settings' | 'notes'>>>;
 }
 
 export interface Side {
@@ -50,6 +59,15 @@ export interface Side {
   readonly backend: Backend;
 }
 
+interface RemoteSide extends Side {
+  readonly backend: Remote;
+  readonly servers: Servers;
+}
+
+export const isOnIoredis = ({ backend }: Side): boolean =>
+  backend.kind === 'redis' && backend.clusterClient === 'ioredis-auto';
+
+const CLUSTER_CLIENTS = ['node-redis', 'ioredis-auto'] as const;
 const ROUND_TRIP_MS = 1;
 const NODES_DEPLOYED = 3;
 /** Of all servers of a side. Every miss adds a key, and no side should have to evict. */
@@ -71,16 +89,19 @@ const FLOOR: Side = {
 };
 
 const DEPLOYED =
-  `three nodes with 2 copies against one Redis with a replica, with TLS and a round trip of ${ROUND_TRIP_MS} ms ` +
-  'between any two hosts. Latency is that of a single caller';
+  'three nodes with 2 copies against one Redis with a replica, and against Redis Cluster with three masters and ' +
+  `three replicas, with TLS and a round trip of ${ROUND_TRIP_MS} ms between any two hosts. Latency is that of a ` +
+  'single caller';
 const NOTES: Readonly<Record<Form, string>> = {
   local:
     'Apps reach Redis through node-redis, which its session and Keyv stores require, without its timeout for each ' +
     "command. App CPU is that of the app's process alone. Stores in the app's memory are the floor, and no peer.",
   deployed:
     "The hosts of a deployment are network namespaces. Its servers share the servers' cores with the program that " +
-    'delays their packets, which costs more for a side that sends more. Redis runs without Cluster, so one ' +
-    'connection and one MGET reach all keys.',
+    'delays their packets, which costs more for a side that sends more. On one Redis, one connection and one MGET ' +
+    'reach all keys. Redis Cluster takes a GET for each tag, and runs with node-redis and, except for Keyv and ' +
+    'Next.js, with ioredis. WAIT 1 follows a session write and the SET of a lock, but not its release; the writes ' +
+    "of one turn share a WAIT on a free connection. The near cache runs against node-redis' client-side cache.",
 };
 
 /** The app limits the throughput, so one of Redis and Valkey stands for both. */
@@ -93,24 +114,43 @@ export async function openStage(context: CompareContext, name: string, form: For
     const nodes = form === 'deployed' && program.product === 'henge' ? NODES_DEPLOYED : 1;
     all.push(await startServers(context, program, { ...site, nodes, memoryBytes: MEMORY_BYTES / nodes }));
   }
+  const plain = all.map((servers) => sideOf(servers));
+  const deployed = form === 'deployed' ? plain : [];
+  const waitingSides = deployed.filter(({ backend }) => backend.kind === 'redis').map(withWait);
+  const sides = [...plain];
+  if (form === 'deployed' && peer !== undefined) {
+    const shape = { ...site, nodes: NODES_DEPLOYED, memoryBytes: MEMORY_BYTES / NODES_DEPLOYED };
+    const cluster = await startServers(context, peer, shape);
+    sides.push(...CLUSTER_CLIENTS.map((client) => sideOf(cluster, client)));
+  }
   const floor = form === 'local' ? [FLOOR] : [];
+  const settings: Record<string, string> = form === 'deployed' ? { Deployed: DEPLOYED } : {};
   return {
     name,
     form,
     copies: site.copies,
-    sides: [...all.map(sideOf), ...floor],
-    async describe() {
+    sides: [...sides, ...floor],
+    waitingSides,
+    nearSides: deployed.map(({ contender, backend }) => ({ contender, backend: { ...backend, isNear: true } })),
+    pinVisitors() {
+      const allowed = ownCores();
+      context.defer(() => pinSelf(allowed));
+      pinSelf(visitorCores(form === 'deployed' ? NODES_DEPLOYED : 1));
+      settings[`Cores of the visitors in ${name}`] = ownCores().join(',');
+    },
+    async describe(cases) {
       const read = new Map<string, Conditions>();
       const contenders: Contender[] = [];
-      for (const servers of all) {
+      for (const { contender, servers } of [...sides, ...waitingSides]) {
+        if (!cases.some(({ rounds }) => contender.id in rounds)) continue;
         const conditions = await inspect(servers);
-        if (conditions.items === 0) throw new Error(`the app stored nothing in ${servers.program.name}`);
-        read.set(servers.program.name, conditions);
-        contenders.push({ ...sideOf(servers).contender, settings: describeConditions(conditions) });
+        if (conditions.items === 0) throw new Error(`the app stored nothing in ${contender.name}`);
+        read.set(contender.name, conditions);
+        contenders.push({ ...contender, settings: describeConditions(conditions) });
       }
       return {
         contenders: [...contenders, ...floor.map(({ contender }) => contender)],
-        settings: form === 'deployed' ? { Deployed: DEPLOYED } : {},
+        settings,
         notes: [...differencesOf(read), NOTES[form]],
       };
     },
@@ -129,10 +169,20 @@ async function openSite(context: CompareContext): Promise<Pick<Shape, 'copies' |
   return { copies: 2, cores: NODES_DEPLOYED, hosts, tls: await makeCertificate(context, addresses) };
 }
 
-function sideOf(servers: Servers): Side {
+function sideOf(servers: Servers, clusterClient?: Remote['clusterClient']): RemoteSide {
   const { program, seeds, shape } = servers;
   const kind = program.product === 'henge' ? 'henge' : 'redis';
-  const contender = contenderOf(servers, kind === 'henge' ? 'henge' : 'node-redis');
+  const contender = contenderOf(servers, kind === 'henge' ? 'henge' : (clusterClient ?? 'node-redis'));
+  const backend: Remote = { kind, seeds, ca: shape.tls?.ca, ...(clusterClient && { clusterClient }) };
   // Other parts have the same servers under other conditions.
-  return { contender: { ...contender, id: `${contender.id}/app` }, backend: { kind, seeds, ca: shape.tls?.ca } };
+  return { contender: { ...contender, id: `${contender.id}/app` }, backend, servers };
+}
+
+function withWait({ contender, backend, servers }: RemoteSide): RemoteSide {
+  const server = `${servers.program.name} with WAIT 1`;
+  return {
+    contender: { ...contender, id: `${contender.id}/wait`, server, name: `${server} (${contender.client})` },
+    backend: { ...backend, isWaiting: true },
+    servers,
+  };
 }

@@ -17,10 +17,26 @@ export interface Cores {
 const CORES_AMPLE = 5;
 
 /** The servers get a core for each node, as far as there are any; the load gets others. */
-export function coresFor(nodes: number, allowed = coresIn(readFileSync('/proc/self/status', 'utf8'))): Cores {
+export function coresFor(nodes: number, allowed = ownCores()): Cores {
   if (allowed.length < 2) return { servers: allowed, load: allowed };
   const load = allowed.slice(allowed.length >= CORES_AMPLE ? -2 : -1);
   return { servers: allowed.slice(0, Math.min(nodes, allowed.length - load.length)), load };
+}
+
+/** An app's visitors get the cores that are left, or else those of the servers. */
+export function visitorCores(nodes: number, allowed = ownCores()): readonly number[] {
+  const { servers, load } = coresFor(nodes, allowed);
+  const spare = allowed.filter((core) => !servers.includes(core) && !load.includes(core));
+  return spare.length > 0 ? spare : servers;
+}
+
+export function ownCores(): number[] {
+  return coresIn(readFileSync('/proc/self/status', 'utf8'));
+}
+
+/** Moves all threads of this process to these cores, if taskset is installed. */
+export function pinSelf(cores: readonly number[]): void {
+  spawnSync('taskset', ['-a', '-p', '-c', cores.join(','), String(process.pid)]);
 }
 
 /** The cores that the text of a `status` file of /proc allows. */

@@ -3,7 +3,7 @@
  * All servers start under equal conditions (conditions.ts).
  */
 export { CLIENTS, type ClientName, clientsOf } from './clients.js';
-export { coresFor, loadCommand, onServerCores } from './conditions.js';
+export { coresFor, loadCommand, onServerCores, ownCores, pinSelf, visitorCores } from './conditions.js';
 export { type Access, openDriver, type ValueFormat } from './drivers.js';
 export { type Conditions, describeConditions, differencesOf, inspect } from './inspection.js';
 export * from './programs.js';

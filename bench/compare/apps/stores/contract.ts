@@ -12,6 +12,17 @@ export interface Remote {
   readonly seeds: readonly string[];
   /** Path of the certificate authority, if the servers speak TLS. */
   readonly ca: string | undefined;
+  /** The client, if the seeds are a Redis Cluster. */
+  readonly clusterClient?: 'node-redis' | 'ioredis-auto';
+  /** A single Redis confirms session writes and locks with `WAIT 1`. */
+  readonly isWaiting?: true;
+  /** Henge's near cache, or the client-side cache of node-redis on a single Redis. */
+  readonly isNear?: true;
+}
+
+export function placeOfSeed(seed: string): { host: string; port: number } {
+  const [host = '', port] = seed.split(':');
+  return { host, port: Number(port) };
 }
 
 export interface Stores {

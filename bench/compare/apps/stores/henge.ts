@@ -11,9 +11,9 @@ import { type Remote, type Stores, TTL_MS } from './contract.js';
 /** Redis' calls have no deadline, so a pause of the machine fails neither side. */
 const DEADLINE_MS = 10_000;
 
-export async function onHenge({ seeds, ca }: Remote): Promise<Stores> {
+export async function onHenge({ seeds, ca, isNear }: Remote): Promise<Stores> {
   const tls = ca !== undefined && { ca: readFileSync(ca) };
-  const cache = await Henge.connect({ seeds: [...seeds], tls, deadlineMs: DEADLINE_MS });
+  const cache = await Henge.connect({ seeds: [...seeds], tls, deadlineMs: DEADLINE_MS, ...(isNear && { near: true }) });
   return {
     get: (key) => cache.get(key),
     set: (key, value) => cache.set(key, value, { ttl: TTL_MS }),

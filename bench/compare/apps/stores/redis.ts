@@ -9,13 +9,13 @@ import { RedisStore as RedisSessions } from 'connect-redis';
 import Keyv from 'keyv';
 import { RedisStore as RedisLimits } from 'rate-limit-redis';
 import { type Remote, type Stores, TTL_MS } from './contract.js';
-import { connectRedis } from './redis-client.js';
+import { openCommands } from './redis-commands.js';
 
 const LOCK_MS = 15_000;
 const RELEASE = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('del', KEYS[1])";
 
 export async function onRedis(remote: Remote): Promise<Stores> {
-  const redis = await connectRedis(remote);
+  const redis = await openCommands(remote);
   const release = await redis.scriptLoad(RELEASE);
   const set = (key: string, value: object) => redis.pSetEx(key, TTL_MS, JSON.stringify(value));
 
@@ -27,7 +27,7 @@ export async function onRedis(remote: Remote): Promise<Stores> {
     return value;
   }
 
-  /** A value is valid while its tags have the versions that were read before its load. One MGET reads them all. */
+  /** A value is valid while its tags have the versions that were read before its load. One round trip reads them all. */
   async function tagged<T>(key: string, load: () => Promise<T>, tags: readonly string[]): Promise<T> {
     const [text, ...versions] = await redis.mGet([key, ...tags.map((tag) => `tag:${tag}`)]);
     const stamp = versions.join();
@@ -54,8 +54,11 @@ export async function onRedis(remote: Remote): Promise<Stores> {
       }
     },
     sessions: () => new RedisSessions({ client: redis }),
-    limits: () => new RedisLimits({ sendCommand: (...words: string[]) => redis.sendCommand(words) }),
-    // The store's own client would have the timeout. Its types are those of an older node-redis.
-    keyv: () => new Keyv(new KeyvRedis(redis as unknown as RedisClientConnectionType), { useKeyPrefix: false }),
+    limits: () => new RedisLimits(redis.limiter),
+    keyv() {
+      if (redis.nodeRedis === undefined) throw new Error('@keyv/redis needs node-redis');
+      // The store's own client would have the timeout. Its types are those of an older node-redis.
+      return new Keyv(new KeyvRedis(redis.nodeRedis as unknown as RedisClientConnectionType), { useKeyPrefix: false });
+    },
   };
 }
