@@ -11,6 +11,19 @@ export function versionsIn({ versions, notes = [] }: Report, name: 'henge' | 'no
   return [...new Set([versions[name], ...later].map((version) => version ?? 'unknown'))];
 }
 
+/** A sentence for each merged run of another build of Henge, so that nobody takes all figures for those of one. */
+export function otherBuildsIn(report: Report): string[] {
+  const sentences = (report.notes ?? []).flatMap((note) => {
+    const [first = '', other] = versionsIn({ ...report, notes: [note] }, 'henge');
+    if (other === undefined) return [];
+    const parts = partsIn(note)?.join(', ') ?? 'all parts';
+    return `The figures of ${parts} are from Henge ${other}; the full run used ${first}.`;
+  });
+  return [...new Set(sentences)];
+}
+
+const partsIn = (command: string): string[] | undefined => /--only[ =](\S*[^\s,])/.exec(command)?.[1]?.split(',');
+
 /** @throws ReportError if the two runs do not fit together */
 export async function mergeFiles(baseFile: string, laterFile: string): Promise<Report> {
   const [base, later] = [await readReport(baseFile), await readReport(laterFile)];
@@ -34,12 +47,17 @@ function flawOf(base: Report, later: Report): string | undefined {
 /** The head stays that of `base`. A note gives the command, date and versions of the figures of `later`. */
 function merged(base: Report, later: Report): Report {
   const events = new Set(later.timelines.map(({ event }) => event));
-  const parts = /--only[ =](\S+)/.exec(later.command)?.[1]?.split(',');
+  const parts = partsIn(later.command);
   const isMadeUp = (note: string) => {
     const part = /^The part "([^"]+)" failed/.exec(note)?.[1];
     return part !== undefined && (parts?.includes(part) ?? true);
   };
-  const wordingOf = (note: string) => note.replace(/[\d,.]+/g, '');
+  // A note replaces one that begins with the same two sentences, whatever their numbers.
+  const wordingOf = (note: string) =>
+    note
+      .split('. ', 2)
+      .join(' ')
+      .replace(/[\d,.]+/g, '');
   const wordings = new Set(later.notes?.map(wordingOf));
   const kept = (base.notes ?? []).filter(
     (note) => !isMadeUp(note) && (note.startsWith(MERGED) || !wordings.has(wordingOf(note))),

@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- publish [RESULT.json]`: generates docs/reference/performance.md, its charts and the README's
- * figures from the result of one full run of `compare`. The result is stored beside them, so that a test can tell when
- * they differ.
+ * figures from the result of one full run of `compare`, which may have merged parts. The result is stored beside
+ * them, so that a test can tell when they differ.
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -73,10 +73,9 @@ async function generatedFiles(file: string, root: string): Promise<Map<string, s
 /** For new figures only. The stored ones stay until they are measured again. */
 async function checkVersions(file: string): Promise<void> {
   const report = await readReport(file);
-  for (const name of ['henge', 'node'] as const) {
-    const versions = versionsIn(report, name);
-    if (versions.length === 1) continue;
-    throw new ReportError(file, `this mixes runs of ${name} ${versions.join(' and ')}; publish runs of one version`);
+  const nodes = versionsIn(report, 'node');
+  if (nodes.length > 1) {
+    throw new ReportError(file, `this mixes runs of node ${nodes.join(' and ')}; publish runs of one version`);
   }
   const { node = 'of an unknown version' } = report.versions;
   if (Number(/^v?(\d+)\./.exec(node)?.[1]) >= NODE_MAJOR_MIN) return;

@@ -1,5 +1,12 @@
 /** The tables of the real calls and apps: a row for each, with all its figures beside those of Redis. */
-import { type Finding, findingsOf, formatFigure, type Report, standingsOf } from '../../src/bench/report/index.js';
+import {
+  type Contender,
+  type Finding,
+  findingsOf,
+  formatFigure,
+  type Report,
+  standingsOf,
+} from '../../src/bench/report/index.js';
 import { APP_PARTS } from '../compare/apps/index.js';
 import { blocks, introduced, table } from './markdown.js';
 
@@ -30,6 +37,16 @@ export function renderApps(report: Report): string {
 
 function appTable(report: Report, findings: readonly Finding[]): string {
   const metrics = Object.entries(METRICS).filter(([metric]) => findings.some((one) => one.case.metric === metric));
+  const peers = report.contenders.filter(
+    ({ id, isHenge, isBaseline }) => !isHenge && !isBaseline && findings.some((one) => id in one.case.rounds),
+  );
+  if (peers.length > 1) {
+    const those = (metric: string): Finding[] => findings.filter((one) => one.case.metric === metric);
+    return blocks(
+      "A peer's cell has its figure with its best client, and Henge's result against it.",
+      ...metrics.map(([metric, title]) => sideBySide(report, those(metric), { title, peers })),
+    );
+  }
   const rows = [...new Set(findings.map((one) => one.case.workload))].map((workload) => {
     const own = findings.filter((one) => one.case.workload === workload);
     const floors = own.flatMap(({ case: measured }) =>
@@ -38,7 +55,7 @@ function appTable(report: Report, findings: readonly Finding[]): string {
         .map(({ median }) => formatFigure(median, measured.unit)),
     );
     return {
-      label: own[0]?.case.title.replace(/(, deployed)?: .*$/, '') ?? '',
+      label: labelOf(own[0]?.case.title ?? ''),
       cells: metrics.map(([metric]) => cellOf(own.find((one) => one.case.metric === metric))),
       floor: floors.join('; '),
     };
@@ -50,6 +67,29 @@ function appTable(report: Report, findings: readonly Finding[]): string {
     rows.map(({ label, cells, floor }) => [label, ...cells, ...(hasFloor ? [floor] : [])]),
   );
 }
+
+/** One metric, with a column for each server. */
+function sideBySide(
+  report: Report,
+  findings: readonly Finding[],
+  { title, peers }: { readonly title: string; readonly peers: readonly Contender[] },
+): string {
+  const servers = [...new Set(peers.map(({ server }) => server))];
+  const rows = findings.map(({ case: measured, henge }) => [
+    labelOf(measured.title),
+    formatFigure(henge.median, measured.unit),
+    ...servers.map((server) => {
+      const clients = peers.filter((one) => one.server === server);
+      const [duel] = findingsOf({ ...report, cases: [measured], contenders: [henge.contender, ...clients] });
+      if (duel?.peer === undefined) return '';
+      const client = clients.length > 1 ? ` (${duel.peer.contender.client})` : '';
+      return `${formatFigure(duel.peer.median, measured.unit)}${client}: ${duel.result}`;
+    }),
+  ]);
+  return table([title, 'Henge', ...servers.map((server) => `against ${server}`)], rows);
+}
+
+const labelOf = (title: string): string => title.replace(/(, deployed)?: .*$/, '');
 
 function cellOf(finding: Finding | undefined): string {
   if (finding === undefined) return '';

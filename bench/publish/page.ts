@@ -13,6 +13,7 @@ import {
   timelineName,
   verdictOf,
 } from '../../src/bench/report/index.js';
+import { otherBuildsIn } from '../merge.js';
 import { isOfApp, renderApps } from './apps.js';
 import { CURVE_CHARTS, curvesOf } from './curves.js';
 import { blocks, bullets, introduced, plain, table } from './markdown.js';
@@ -38,7 +39,7 @@ export function renderPage(report: Report): string {
     'The tables give the median of several rounds, and a ratio above 1 means that Henge is better. "Paired rounds"\n' +
       'is the 99 % interval that [decides the verdict](#method). "Copies" is the replication factor. Objects, rows,\n' +
       'html and counters are [presets](benchmarks.md#workloads) of plain calls such as `get` and `set`.',
-    bullets(warnings),
+    bullets([...otherBuildsIn(report), ...warnings]),
     '![The ratio of Henge to the best peer in each case; the tables below have the figures](performance.svg)',
     introduced('## Where Henge loses', findingTable(losses)),
     renderApps(report),

@@ -8,7 +8,7 @@ import {
   type Standing,
   verdictOf,
 } from '../../src/bench/report/index.js';
-import { MERGED } from '../merge.js';
+import { MERGED, otherBuildsIn } from '../merge.js';
 import { blocks, plain, table } from './markdown.js';
 
 /**
@@ -40,6 +40,7 @@ export function renderSummary(report: Report): string {
     `${headline}\nMeasured by \`${printable(report.command).replaceAll('`', "'")}\` on ${cores} cores of ` +
       `${plain(cpu)}${isMerged(report) ? ', with some parts from a later run' : ''}; ` +
       `[all cases and their conditions](docs/reference/performance.md).`,
+    otherBuildsIn(report).map(plain).join('\n'),
   );
 }
 

@@ -31,6 +31,12 @@ test('a part that was measured again replaces its figures alone, and names its c
   expect(renderSummary(report)).toContain('with some parts from a later run');
 });
 
+test('a note replaces the one that begins with the same two sentences', async () => {
+  const base = { ...stored, notes: ['Hosts. Cores. No cluster.', 'Hosts. Memory.'] };
+  const { notes } = await merge(base, { ...stored, notes: ['Hosts. Cores. A cluster.'] });
+  expect(notes?.slice(0, -1)).toEqual(['Hosts. Memory.', 'Hosts. Cores. A cluster.']);
+});
+
 test('a quick run, or one of another machine, is refused', async () => {
   await expect(merge(stored, { ...stored, isQuick: true })).rejects.toThrow('--quick');
   await expect(merge(stored, { ...stored, machine: { ...stored.machine, cores: 999 } })).rejects.toThrow('machines');

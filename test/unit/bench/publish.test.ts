@@ -94,16 +94,43 @@ test('a failure is published without its command or port', async () => {
 });
 
 test.each([
-  [{ henge: '1.0.0 (bbb)', node: NODE }, 'mixes runs of henge 1.0.0 (aaa) and 1.0.0 (bbb)'],
   [{ henge: '1.0.0 (aaa)', node: 'v26.0.0' }, `mixes runs of node ${NODE} and v26.0.0`],
   [{ henge: '1.0.0 (aaa)', node: NODE }, undefined],
-])('a merged result is published only if all its runs have one version: %j', async (versions, refusal) => {
+])('a merged result is published only if all its runs have one version of Node: %j', async (versions, refusal) => {
   const [base, later] = [join(root, 'base.json'), join(root, 'later.json')];
   writeFileSync(base, JSON.stringify({ ...REPORT, versions: { henge: '1.0.0 (aaa)', node: NODE } }));
   writeFileSync(later, JSON.stringify({ ...REPORT, versions }));
   const publishing = published(await mergeFiles(base, later));
   await (refusal ? expect(publishing).rejects.toThrow(refusal) : publishing);
   expect(existsSync(join(root, RESULT))).toBe(refusal === undefined);
+});
+
+test('the README and the page name the parts that are from another build', async () => {
+  const [base, later] = [join(root, 'base.json'), join(root, 'later.json')];
+  writeFileSync(base, JSON.stringify({ ...REPORT, versions: { henge: '1.0.0 (aaa)', node: NODE } }));
+  const head = { command: 'compare --only next,join', versions: { henge: '1.0.0 (bbb)', node: NODE } };
+  writeFileSync(later, JSON.stringify({ ...REPORT, ...head }));
+  await published(await mergeFiles(base, later));
+  for (const path of ['README.md', 'docs/reference/performance.md'])
+    expect(read(path)).toContain('of next, join are from Henge 1.0.0 (bbb); the full run used 1.0.0 (aaa).');
+});
+
+test('deployed peers stand side by side, each with its best client', async () => {
+  const clients = ['slow', 'fast'].map((client) => contender(client, { server: 'cluster', client }));
+  const cases = [
+    appCase('calls-deployed/hit', 'rate', {
+      henge: around(50),
+      redis: around(100),
+      slow: around(10),
+      fast: around(25),
+    }),
+    appCase('calls-deployed/near', 'rate', { henge: around(50), redis: around(50) }),
+  ];
+  await published({ ...REPORT, cases, contenders: [...REPORT.contenders, ...clients] });
+  const page = read('docs/reference/performance.md');
+  expect(page).toContain('| throughput | Henge | against redis | against cluster |');
+  expect(page).toContain('hit | 50 calls/s | 100 calls/s: 2.00 × worse | 25 calls/s (fast): 2.00 × better |');
+  expect(page).toContain('near | 50 calls/s | 50 calls/s: no difference |  |');
 });
 
 test('curves are drawn, even with a point that a logarithmic axis has no place for', async () => {
