@@ -24,7 +24,7 @@ import {
   type Freshness,
   valueIfFresh,
 } from '../codec/codec.js';
-import { AnswerKind, type Call, type Found, ReadFlag } from './call.js';
+import { AnswerKind, type Call, type Found, Mark, ReadFlag } from './call.js';
 import type { CopyAnswer } from './copy-read.js';
 
 /** A value with its version and remaining time to live. */
@@ -380,7 +380,7 @@ const MESSAGES: Readonly<Record<number, readonly [HengeErrorCode, string]>> = {
 /** The error for a status. `sentence` is the node's own explanation, or empty. */
 export function errorOf(status: number, sentence: string, call: Call): HengeError {
   if (status === Status.NOT_READY && isAboveOne(call)) {
-    const why = call.awaitsCopies
+    const why = call.is(Mark.AWAITS_COPIES)
       ? "this level needs the key's value, and the nodes that have it are away (see henge status)"
       : 'too few copies could be reached for this level';
     return new HengeError('NOT_ENOUGH_REPLICAS', `${why}; the request did not run`);

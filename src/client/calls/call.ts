@@ -158,13 +158,11 @@ export class Draft {
   sequel: Sequel | undefined = undefined;
   /** False: a replica must not answer while the leader can. */
   mayHedge = true;
-  /** False: the call fails at once if it needs a value whose copies are away. */
-  mayAwaitCopies = true;
+  /** The first marks of its call. */
+  marks = 0;
   bulk: Bulk | undefined = undefined;
   /** It needs no place in its key's queue: it is a step of a call that has one, or upkeep that any later write voids. */
   isUnordered = false;
-  /** It has spent most of its deadline behind other calls, so a timeout says nothing about the node. */
-  isShortened = false;
   tracker: CallTracker | undefined = undefined;
   /** From the pool: a small buffer of its own would have to leave the heap for the view. */
   readonly extras = Buffer.allocUnsafe(EXTRAS_BYTES_MAX).fill(0);
@@ -184,8 +182,7 @@ export function copyOfDraft(draft: Draft): Draft {
   copy.decoder = draft.decoder;
   copy.sequel = draft.sequel;
   copy.mayHedge = draft.mayHedge;
-  copy.mayAwaitCopies = draft.mayAwaitCopies;
-  copy.isShortened = draft.isShortened;
+  copy.marks = draft.marks;
   copy.bulk = draft.bulk;
   copy.isUnordered = draft.isUnordered;
   if (draft.extrasBytes > 0) copy.extras.set(draft.extras);
@@ -240,6 +237,23 @@ interface Carrier {
   report(key: Key, purpose: number, reads: number): void;
 }
 
+/** What is true of few calls. */
+export const Mark = {
+  /** The deadline counts from the end of a long tick, which uses up one of the turns that a call may be late. */
+  POSTPONED: 1,
+  /** The last refusal was for this key alone: the call needs its value, whose copies are away. */
+  AWAITS_COPIES: 2,
+  /** It fails at once instead. */
+  AWAITS_NO_COPIES: 4,
+  /** An earlier request of the call was on a connection that broke. */
+  LOST: 8,
+  /** Other copies were asked, and may answer the call. */
+  HAS_PARTS: 16,
+  /** It has spent most of its deadline behind other calls, so a timeout says nothing about the node. */
+  SHORTENED: 32,
+} as const;
+
+/** Hot path: V8 inlines the constructor only while it is small. So it has few fields, and stores each of them once. */
 export class Call {
   id = 0;
   /**
@@ -249,12 +263,6 @@ export class Call {
   sequence = 0;
   attempts = 0;
   isSettled = false;
-  /** The deadline counts from the end of a long tick, which uses up one of the turns that a call may be late. */
-  isPostponed = false;
-  /** The last refusal was for this key alone: the call needs its value, whose copies are away. */
-  awaitsCopies = false;
-  /** An earlier request of the call was on a connection that broke. */
-  wasLost = false;
   start = 0;
   bytes = 0;
   /** The pipeline that took the call last. */
@@ -262,36 +270,43 @@ export class Call {
   /** Emptied when the call is settled. */
   sharers: Sharer[] | undefined = undefined;
   observer: CallObserver | undefined = undefined;
-  tracker: CallTracker | undefined;
   responseEncoding = 0;
-  /** Other copies were asked, and may answer the call. */
-  hasParts = false;
   /** Callers beyond those that the frame stands for, until a pipeline reports them. */
   private unreported = 0;
-  readonly answer: AnswerKind;
-  readonly opcode: number;
-  readonly decoder: Decoder | undefined;
-  readonly sequel: Sequel | undefined;
-  readonly mayAwaitCopies: boolean;
-  readonly isShortened: boolean;
+  declare marks: number;
+  declare tracker: CallTracker | undefined;
+  declare readonly answer: AnswerKind;
+  declare readonly opcode: number;
+  declare readonly decoder: Decoder | undefined;
+  declare readonly sequel: Sequel | undefined;
+  /** Milliseconds on the client's clock. */
+  declare deadlineAt: number;
+  declare chunk: Chunk;
+  declare private resolve: Resolve;
+  declare private reject: Reject;
 
   constructor(
-    request: Pick<Draft, 'answer' | 'opcode' | 'decoder'> &
-      Partial<Pick<Draft, 'sequel' | 'mayAwaitCopies' | 'tracker' | 'isShortened'>>,
-    /** Milliseconds on the client's clock. */
-    public deadlineAt: number,
-    public chunk: Chunk,
-    private resolve: Resolve,
-    private reject: Reject,
+    request: Pick<Draft, 'answer' | 'opcode' | 'decoder' | 'marks'> & Partial<Pick<Draft, 'sequel' | 'tracker'>>,
+    deadlineAt: number,
+    chunk: Chunk,
+    resolve: Resolve,
+    reject: Reject,
   ) {
+    this.deadlineAt = deadlineAt;
+    this.chunk = chunk;
+    this.resolve = resolve;
+    this.reject = reject;
     this.answer = request.answer;
     this.opcode = request.opcode;
     this.decoder = request.decoder;
     this.sequel = request.sequel;
-    this.mayAwaitCopies = request.mayAwaitCopies !== false;
-    this.isShortened = request.isShortened === true;
+    this.marks = request.marks;
     this.tracker = request.tracker;
-    this.tracker?.attach(this);
+    request.tracker?.attach(this);
+  }
+
+  is(mark: number): boolean {
+    return (this.marks & mark) !== 0;
   }
 
   /**
@@ -322,7 +337,7 @@ export class Call {
 
   /** Whether the response is to the call's first request, on this pipeline. */
   wasAnsweredBy(pipeline: Carrier | undefined): boolean {
-    return this.pipeline === pipeline && this.attempts === 0 && !this.hasParts;
+    return this.pipeline === pipeline && this.attempts === 0 && !this.is(Mark.HAS_PARTS);
   }
 
   fail(reason: Error): void {
@@ -343,7 +358,7 @@ export class Call {
 
   /** The call will be answered by a request that has not left this process yet. */
   get isUnsent(): boolean {
-    return !this.isSettled && !this.hasParts && (this.pipeline === undefined || this.pipeline.isUnsent(this));
+    return !this.isSettled && !this.is(Mark.HAS_PARTS) && (this.pipeline === undefined || this.pipeline.isUnsent(this));
   }
 
   /** Whether this read has the flags, the purpose and the key of the read that starts there. */
@@ -450,9 +465,9 @@ export class Call {
 
   /** Makes a part of this read for one copy, with the given level and a frame of its own. */
   partFor(level: number, answered: (answer: ResponseFrame) => void, failed: Reject, isCounted = false): Call {
-    this.hasParts = true;
+    this.marks |= Mark.HAS_PARTS;
     const resolve = answered as Resolve;
-    const request = { answer: AnswerKind.PART, opcode: this.opcode, decoder: undefined };
+    const request = { answer: AnswerKind.PART, opcode: this.opcode, decoder: undefined, marks: 0 };
     const part = new Call(request, this.deadlineAt, this.chunk, resolve, failed);
     part.start = this.start;
     part.bytes = this.bytes;
@@ -469,14 +484,13 @@ export class Call {
   takeOver(): Call {
     const heir = new Call(this, this.deadlineAt, this.chunk, this.resolve, this.reject);
     heir.attempts = this.attempts;
-    heir.isPostponed = this.isPostponed;
     heir.sharers = this.sharers;
     heir.observer = this.observer;
     if (this.observer !== undefined) this.observer.call = heir;
     heir.start = this.start;
     heir.bytes = this.bytes;
     heir.detach();
-    this.hasParts = true;
+    this.marks |= Mark.HAS_PARTS;
     this.isSettled = true;
     return heir;
   }

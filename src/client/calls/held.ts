@@ -9,7 +9,7 @@ import { Status } from '../../protocol/index.js';
 import { type Slot, slotOf } from '../../ring/index.js';
 import type { Deadlines } from '../base/deadlines.js';
 import { HengeError } from '../base/errors.js';
-import type { Call } from './call.js';
+import { type Call, Mark } from './call.js';
 
 /** Most requests that wait, as many as one node may have in flight. Further ones fail with QUEUE_FULL. */
 const HELD_MAX = 65_536;
@@ -44,7 +44,8 @@ export class HeldCalls {
   }
 
   add(call: Call, status: number, reason: Promise<unknown>): void {
-    const id = status === Status.NOT_READY && (call.isOrdinaryRead || call.awaitsCopies) ? call : slotOf(call.key);
+    const id =
+      status === Status.NOT_READY && (call.isOrdinaryRead || call.is(Mark.AWAITS_COPIES)) ? call : slotOf(call.key);
     const queue = this.#queues.get(id) ?? { calls: [], status, reasons: 0 };
     if (!this.#insert(queue, call)) return;
     this.#queues.set(id, queue);

@@ -39,6 +39,7 @@ const KEEP_ALIVE_MS = 15_000;
 /** An entry refuses these requests of a handshake because of their target, not because of this client. */
 const FOR_TARGET: readonly number[] = [Opcode.FORWARD, Opcode.NOOP];
 const OPCODE_AT = 4;
+const NO_BYTES = Buffer.alloc(0);
 
 export class Connection implements FrameSink {
   readonly #socket: Socket;
@@ -49,6 +50,8 @@ export class Connection implements FrameSink {
   /** A node has answered, and refused this client. */
   isRefused = false;
   #isLost = false;
+  /** TLS confirms a write only at the end of the event loop's iteration. */
+  readonly #writesAtOnce: boolean;
   /** The opcode of the handshake's latest request. */
   #asked = 0;
   #stepAt = 0;
@@ -72,6 +75,7 @@ export class Connection implements FrameSink {
     freeNodeTicks();
     const { socket, isSecure } = dial({ ...endpointOf(address), onread: { buffer, callback } });
     this.#socket = socket;
+    this.#writesAtOnce = !isSecure && socket.writableLength === 0;
     const binding = () => bindingOf(socket, isSecure);
     this.#introduction = this.#handshake({ role: Role.CLIENT, name, credentials, binding });
     // Unref: an idle client must not keep the process alive. While calls are open, the timer of their deadlines does.
@@ -123,6 +127,13 @@ export class Connection implements FrameSink {
   write(parts: readonly Buffer[]): void {
     freeNodeTicks();
     const last = parts.length - 1;
+    if (last === 0 && this.#writesAtOnce) {
+      // A callback costs a tick of its own, so it is asked for only if the kernel has not taken everything.
+      this.#socket.write(parts[0] as Buffer);
+      if (this.#socket.writableLength === 0) this.#onWritten();
+      else this.#socket.write(NO_BYTES, this.#onWritten);
+      return;
+    }
     if (last > 0) this.#socket.cork();
     for (let i = 0; i < last; i++) this.#socket.write(parts[i] as Buffer);
     this.#socket.write(parts[last] as Buffer, this.#onWritten);

@@ -32,8 +32,7 @@ import {
   unreachableError,
   unsupportedError,
 } from '../calls/answer.js';
-import { Call, Chunk, type Draft } from '../calls/call.js';
-import { capture, lastReject, lastResolve } from '../calls/capture.js';
+import { Call, Chunk, type Draft, Mark, type Reject, type Resolve } from '../calls/call.js';
 import { Refusals } from '../calls/refusals.js';
 import type { Destination } from '../calls/request-error.js';
 import type { SharedReads } from '../calls/shared-reads.js';
@@ -175,8 +174,14 @@ export class Pipeline implements FrameSink, Flushed {
     if (this.#batchBytes === 0 || !this.#isFlushScheduled) this.#readClock();
     else this.#untimed++;
     if (draft.deadlineMs < GATHER_TURNS_MIN * (this.deadlines.slowTurnMs || HOLD_MS_MAX)) this.#isHurried = true;
-    const promise = new Promise<unknown>(capture);
-    const call = new Call(draft, this.#clockMs + draft.deadlineMs, chunk, lastResolve, lastReject);
+    // The executor runs at once.
+    let resolve!: Resolve;
+    let reject!: Reject;
+    const promise = new Promise<unknown>((succeed, fail) => {
+      resolve = succeed;
+      reject = fail;
+    });
+    const call = new Call(draft, this.#clockMs + draft.deadlineMs, chunk, resolve, reject);
     this.#commit(call, id, bytes);
     if (isRenewal(draft)) this.#renewals = (this.#renewals ?? new Map()).set(call, { result: promise });
     shared?.add(call);
@@ -218,7 +223,7 @@ export class Pipeline implements FrameSink, Flushed {
       for (const call of this.#pending.calls) {
         if (call === undefined || ((this.#sequence - call.sequence) | 0) > this.#untimed) continue;
         call.deadlineAt += passedMs;
-        call.isPostponed = true;
+        call.marks |= Mark.POSTPONED;
       }
     }
     this.#untimed = 0;
@@ -394,7 +399,9 @@ export class Pipeline implements FrameSink, Flushed {
       call.detach();
       const epoch =
         status === Status.MOVED && end - at >= RESPONSE_HEADER_BYTES + 4 ? view.getUint32(at + 12, true) : 0;
-      call.awaitsCopies = status === Status.NOT_READY && ((bytes[at + HINTS_AT] as number) & Hint.LACKING) !== 0;
+      call.marks &= ~Mark.AWAITS_COPIES;
+      if (status === Status.NOT_READY && ((bytes[at + HINTS_AT] as number) & Hint.LACKING) !== 0)
+        call.marks |= Mark.AWAITS_COPIES;
       this.events.refused(call, status, epoch);
       return true;
     }
@@ -431,12 +438,12 @@ export class Pipeline implements FrameSink, Flushed {
     let isBatchThinner = false;
     for (const call of this.#pending.calls) {
       if (call === undefined || call.isSettled || call.deadlineAt > polledAt) continue;
-      if (!this.isOverdue(call.deadlineAt, call.isPostponed)) continue;
+      if (!this.isOverdue(call.deadlineAt, call.is(Mark.POSTPONED))) continue;
       const isUnsent = this.isUnsent(call);
       call.fail(deadlineError(call, isUnsent, this.lostBy));
       this.#renewals?.delete(call);
       isBatchThinner ||= isUnsent;
-      if (!isUnsent && !call.isShortened && (!isBehind || this.isHeldBack)) this.vitals.timedOut();
+      if (!isUnsent && !call.is(Mark.SHORTENED) && (!isBehind || this.isHeldBack)) this.vitals.timedOut();
     }
     if (isBatchThinner) this.#rewrite();
   }

@@ -61,35 +61,35 @@ export function bulkFor(items: Iterable<unknown>, options?: CallOptions): Bulk |
  * Sends one request per item, and resolves to the results in the order of the items. Rejects with the first error.
  * A string is refused: it is iterable too, but nobody means its characters.
  */
-export async function inBatches<I, R>(
+export function inBatches<I, R>(
   queues: KeyQueues,
   items: Iterable<I>,
   { prefix, isWrite, bulk, keyOf, request }: Omit<Listed<I, R>, 'items'>,
 ): Promise<R[]> {
-  if (typeof items !== 'object' || items === null) throw wrongArgument(`a list is needed, not ${shown(items)}`);
+  if (typeof items !== 'object' || items === null)
+    return Promise.reject(wrongArgument(`a list is needed, not ${shown(items)}`));
   const known = listOf(items);
-  const list = known && queues.list({ items: known, prefix, isWrite, bulk, keyOf, request });
-  const send = list === undefined ? inBulk(queues, request, bulk) : () => list.next();
+  if (known === undefined) return fromIterator(queues, items, inBulk(queues, request, bulk));
+  return queues.list({ items: known, prefix, isWrite, bulk, keyOf, request }).run(MANY_IN_FLIGHT_MAX);
+}
+
+/** Each item is a call of its own, which is made when the iterator yields it. */
+async function fromIterator<I, R>(queues: KeyQueues, items: Iterable<I>, send: (item: I) => Promise<R>): Promise<R[]> {
   const results: R[] = [];
   let batch: Promise<R>[] = [];
   try {
-    for (const item of known ?? items) {
+    for (const item of items) {
       batch.push(send(item));
       if (batch.length < MANY_IN_FLIGHT_MAX && !queues.isCrowded) continue;
-      list?.pause();
       results.push(...(await Promise.all(batch)));
       batch = [];
-      list?.endBatch();
     }
-    list?.pause();
     results.push(...(await Promise.all(batch)));
     return results;
   } catch (error) {
     // The caller's iterator may have failed. Without a handler, a failed request of this batch would end the process.
     void Promise.allSettled(batch);
     throw error;
-  } finally {
-    list?.end();
   }
 }
 

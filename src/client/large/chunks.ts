@@ -8,7 +8,7 @@ import { Encoding, META_BYTES, Opcode, Purpose, RequestFlag, type ResponseFrame 
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { performance } from '../base/timers.js';
-import { AnswerKind, Bulk, Draft, ReadFlag } from '../calls/call.js';
+import { AnswerKind, Bulk, Draft, Mark, ReadFlag } from '../calls/call.js';
 import { putTtl, TTL_AT } from '../calls/extras.js';
 import { copiesOf } from '../routing/quorum.js';
 import type { Topology } from '../routing/router.js';
@@ -174,7 +174,7 @@ export class Chunks {
     const draft = draftOf(Opcode.GET, key, { ...job, level }, AnswerKind.RAW);
     draft.encoding = Purpose.OWN;
     draft.flags |= RequestFlag.NO_VALUE;
-    draft.mayAwaitCopies = false;
+    draft.marks |= Mark.AWAITS_NO_COPIES;
     return this.send(draft);
   }
 

@@ -9,7 +9,7 @@
 
 import { Encoding, isProvisional, RequestFlag, type Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
-import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
+import { AnswerKind, copyOfDraft, type Draft, Mark } from '../calls/call.js';
 import { TTL_AT } from '../calls/extras.js';
 import type { Chunks, Job, Present } from './chunks.js';
 import { encodeHead } from './head.js';
@@ -69,7 +69,7 @@ async function prepare(chunks: Chunks, job: Job, upload: Upload, set: Draft, isF
 
 function requireUnchanged(draft: Draft, old: Present | undefined): void {
   draft.answer = AnswerKind.STORED;
-  draft.mayAwaitCopies = false;
+  draft.marks |= Mark.AWAITS_NO_COPIES;
   draft.flags |= RequestFlag.WANT_META | (old === undefined ? RequestFlag.IF_ABSENT : RequestFlag.IF_VERSION);
   if (old !== undefined) draft.extrasBytes += old.version.copy(draft.extras, VERSION_AT);
 }

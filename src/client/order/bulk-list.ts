@@ -23,6 +23,7 @@ interface Drafting {
   sequence: number | undefined;
   bulk: Bulk | undefined;
   readonly lists: BulkList[];
+  readonly isCrowded: boolean;
   queueOf(key: Key): KeyQueue;
 }
 
@@ -43,28 +44,46 @@ export class BulkList<I = unknown, R = unknown> {
     readonly sequence: number,
   ) {}
 
-  /** Drafts the next item. */
-  next(): Promise<R> {
-    const at = this.#next++;
-    const { isWrite, bulk } = this.listed;
-    if (bulk !== undefined) bulk.paced = undefined;
-    if (isWrite) this.#undefer(at);
-    const result = this.#ahead?.get(at) ?? this.#draft(at, bulk);
-    if (!isWrite && bulk?.paced !== undefined) this.#paced[at - this.#batchStart] = bulk.paced;
-    return result;
+  /** Sends all items, in batches of at most this size, and resolves to their results. */
+  async run(batchMax: number): Promise<R[]> {
+    const { items, bulk } = this.listed;
+    let results: R[] = [];
+    try {
+      do {
+        const batch: Promise<R>[] = [];
+        try {
+          this.#asThisCall(bulk, () => this.#fill(batch, batchMax));
+        } catch (error) {
+          // An item is malformed. Without a handler, a failed request of this batch would end the process.
+          void Promise.allSettled(batch);
+          throw error;
+        }
+        // Other calls can come in between from here on.
+        if (this.#next === items.length && this.#paced.length === 0) this.#end();
+        else if (this.#batchStart === 0) this.drafting.lists.push(this);
+        const ended = await Promise.all(batch);
+        if (results.length === 0) results = ended;
+        else results.push(...ended);
+        if (this.#deferred !== undefined) for (let at = this.#batchStart; at < this.#next; at++) this.#undefer(at);
+        this.#batchStart = this.#next;
+        this.#paced = [];
+      } while (this.#next < items.length);
+    } finally {
+      this.#end();
+    }
+    return results;
   }
 
-  /** The call is about to wait for its batch, so other calls can come in between. */
-  pause(): void {
-    const { lists } = this.drafting;
-    if (this.#next === this.listed.items.length && this.#paced.length === 0) this.end();
-    else if (this.#batchStart === 0) lists.push(this);
-  }
-
-  endBatch(): void {
-    if (this.#deferred !== undefined) for (let at = this.#batchStart; at < this.#next; at++) this.#undefer(at);
-    this.#batchStart = this.#next;
-    this.#paced = [];
+  #fill(batch: Promise<R>[], batchMax: number): void {
+    const { items, isWrite, bulk, request } = this.listed;
+    while (this.#next < items.length) {
+      const at = this.#next++;
+      if (bulk !== undefined) bulk.paced = undefined;
+      if (isWrite) this.#undefer(at);
+      batch.push(this.#ahead?.get(at) ?? request(items[at] as I));
+      if (!isWrite && bulk?.paced !== undefined) this.#paced[at - this.#batchStart] = bulk.paced;
+      if (batch.length === batchMax || this.drafting.isCrowded) return;
+    }
   }
 
   /** Puts the unsent items into their queues, once. */
@@ -89,7 +108,7 @@ export class BulkList<I = unknown, R = unknown> {
     return new Promise((resolve) => this.#onEnd.push(resolve));
   }
 
-  end(): void {
+  #end(): void {
     const { lists } = this.drafting;
     if (!lists.includes(this)) return;
     lists.splice(lists.indexOf(this), 1);
@@ -104,7 +123,8 @@ export class BulkList<I = unknown, R = unknown> {
       return;
     }
     // A write keeps its place in its queue while it waits for the window, but a read would not.
-    const result = this.#draft(at, this.listed.isWrite ? this.listed.bulk : undefined);
+    const { items, isWrite, bulk, request } = this.listed;
+    const result = this.#asThisCall(isWrite ? bulk : undefined, () => request(items[at] as I));
     // Its batch may come much later, or never.
     result.catch(() => undefined);
     this.#ahead ??= new Map();
@@ -122,13 +142,13 @@ export class BulkList<I = unknown, R = unknown> {
     return true;
   }
 
-  #draft(at: number, bulk: Bulk | undefined): Promise<R> {
-    const { drafting, listed } = this;
+  #asThisCall<T>(bulk: Bulk | undefined, draft: () => T): T {
+    const { drafting } = this;
     const { sequence: outerSequence, bulk: outerBulk } = drafting;
     drafting.sequence = this.sequence;
     drafting.bulk = bulk;
     try {
-      return listed.request(listed.items[at] as I);
+      return draft();
     } finally {
       drafting.sequence = outerSequence;
       drafting.bulk = outerBulk;

@@ -15,12 +15,12 @@ import { Opcode, Purpose, RequestFlag } from '../../protocol/index.js';
 import { abortError } from '../base/abort.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
 import { Fifo } from '../base/fifo.js';
-import { type Call, Draft, ReadFlag, type Reject } from '../calls/call.js';
+import { type Call, Draft, Mark, ReadFlag, type Reject } from '../calls/call.js';
 import { hasWrapper } from '../codec/codec.js';
 import type { Fleet } from '../routing/fleet.js';
 import { issueRun, runOf } from './coalescing.js';
 import type { KeyTable } from './key-table.js';
-import { isBlind, type StartedWrite, StartedWrites } from './started-writes.js';
+import { isBlind, type StartedWrite, StartedWrites, signatureOf } from './started-writes.js';
 import { fail, lateError, unansweredError, type Waiter } from './waiter.js';
 
 /** Hands writes to the fleet. */
@@ -88,7 +88,7 @@ export class KeyQueue extends StartedWrites {
     return this.first === undefined ? this.#nextWaiter()?.state === 'preparing' : isPacedHere(this.first);
   }
 
-  /** Sends a request unless it must wait. Hot path of a write: one object. @throws HengeError as Fleet.issue does */
+  /** Sends a request unless it must wait. @throws HengeError as Fleet.issue does */
   trySend(draft: Draft, sequence: number): Promise<unknown> | undefined {
     if (this.#waiters !== undefined || (this.last !== undefined && !this.#mayPipeline(draft))) return undefined;
     return this.#send(draft, sequence);
@@ -249,7 +249,7 @@ export class KeyQueue extends StartedWrites {
     if (this.last !== undefined) draft.bulk = undefined;
     if (draft.opcode === Opcode.GET)
       return this.last === undefined ? this.parts.fleet.issue(draft) : this.#readBehind(draft, sequence, true);
-    const write = this.add(draft, sequence);
+    const write = this.add(signatureOf(draft), sequence);
     draft.tracker = write;
     try {
       const result = this.parts.writer.issue(draft);
@@ -288,7 +288,7 @@ export class KeyQueue extends StartedWrites {
       const sinceMs = call === undefined ? fleet.now : call.deadlineAt - deadlineMs;
       const current = this.#readAgain({ draft: again, sequence, sinceMs }, effects, response);
       // Replicas must answer in a failover, and a degraded read may lack a write at `one`.
-      const mayLack = call?.hasParts && (this.flags & RequestFlag.LEVEL_MASK) === 0;
+      const mayLack = call?.is(Mark.HAS_PARTS) && (this.flags & RequestFlag.LEVEL_MASK) === 0;
       return mayLack ? current.catch((error) => (error?.retryable ? response : current)) : current;
     };
     return response.then(settle, (error) => (error?.retryable ? response : settle(response)));
@@ -309,7 +309,7 @@ export class KeyQueue extends StartedWrites {
   /** Starts a write behind which nothing is pipelined. */
   #startAlone({ draft, steps, sequence, resolve }: Waiter, run: readonly Waiter[]): void {
     const { writer } = this.parts;
-    const write = this.add(draft, sequence);
+    const write = this.add(signatureOf(draft), sequence);
     write.isUpload = writer.isUpload(draft);
     write.madeAs = steps?.madeAs ?? run.findLast((waiter) => isBlind(waiter.draft))?.sequence ?? sequence;
     const issue = async (one: Draft): Promise<unknown> =>
@@ -328,8 +328,9 @@ export class KeyQueue extends StartedWrites {
     const { fleet } = this.parts;
     const { draft } = waiter;
     const msLeft = Math.ceil(fleet.msLeft(this.#deadlineOf(waiter)));
-    draft.isShortened = 2 * msLeft < draft.deadlineMs;
-    if (draft.isShortened && msLeft <= fleet.roundTripMsOf(draft.key)) throw this.#lateError(draft);
+    const isShortened = 2 * msLeft < draft.deadlineMs;
+    if (isShortened) draft.marks |= Mark.SHORTENED;
+    if (isShortened && msLeft <= fleet.roundTripMsOf(draft.key)) throw this.#lateError(draft);
     draft.deadlineMs = Math.min(msLeft, draft.deadlineMs);
     return draft;
   }

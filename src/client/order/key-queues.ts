@@ -3,7 +3,7 @@
  *
  *   draft ──▶ behind a clear? ──▶ stamp, compression ──▶ the key's queue (key-queue.ts) ──▶ writer ──▶ fleet
  *
- * Calls are numbered. A key has a queue only while a write of it is unfinished, so most reads find none. A `clear` is a
+ * Calls are numbered. A key has a queue only while calls meet on it (sole-writes.ts). A `clear` is a
  * call on every key with its prefix: it waits for their queues, and later calls wait for it.
  */
 
@@ -14,7 +14,8 @@ import { type Bulk, copyOfDraft, type Draft } from '../calls/call.js';
 import type { Fleet } from '../routing/fleet.js';
 import { BulkList, type Listed } from './bulk-list.js';
 import { type Deferred, type Follower, KeyQueue, type Writer } from './key-queue.js';
-import { idOf, KeyTable } from './key-table.js';
+import { groupOf, idOf, KeyTable } from './key-table.js';
+import { SoleWrites } from './sole-writes.js';
 import { heldBytesOf, lateError, type Steps, type Waiter } from './waiter.js';
 
 /** Changes the value of a draft. */
@@ -46,6 +47,7 @@ export class KeyQueues {
   readonly lists: BulkList[] = [];
   readonly #barriers: Barrier[] = [];
   readonly #table: KeyTable<KeyQueue>;
+  readonly #sole: SoleWrites;
   readonly #watched = new Set<KeyQueue>();
   #calls = 0;
   /** Bytes of uploads, and of requests behind others. The encoder and the pipelines bound all other bytes. */
@@ -59,12 +61,13 @@ export class KeyQueues {
   ) {
     this.#table = new KeyTable<KeyQueue>((id, hash) => new KeyQueue(parts, id, hash));
     const parts = { fleet, writer, table: this.#table, watched: this.#watched };
+    this.#sole = new SoleWrites(this.#table);
     fleet.onSweep = () => this.#sweep();
   }
 
   /** The keys, bulk calls and clears that have unfinished calls. */
   get open(): number {
-    return this.#table.size + this.lists.length + this.#barriers.length;
+    return this.#table.size + this.#sole.count + this.lists.length + this.#barriers.length;
   }
 
   /** Callers with many keys should wait for responses before they send more. */
@@ -74,20 +77,22 @@ export class KeyQueues {
 
   /**
    * The draft may be reused afterwards, unless it comes with `prepare`. A call whose signal fires while it waits is not
-   * sent. Hot path: a read costs a lookup while any write is unfinished, and a write two small objects.
+   * sent. Hot path: a hash of the key's end, which a read needs only while some write is unfinished.
    * @throws HengeError as Fleet.issue does; QUEUE_FULL
    */
   send(drafted: Draft, signal?: AbortSignal, steps?: Steps): Promise<unknown> {
     const isRead = drafted.opcode === Opcode.GET;
     const sequence = this.sequence ?? ++this.#calls;
     const draft =
-      this.lists.length === 0 || drafted.isUnordered ? drafted : this.#behindLists(drafted, sequence, steps);
+      this.lists.length === 0 || this.lists[0]?.sequence === sequence || drafted.isUnordered
+        ? drafted
+        : this.#behindLists(drafted, sequence, steps);
     const isEncoded = isRead || (steps === undefined && (this.encoder === undefined || this.encoder.tryEncode(draft)));
     if (isEncoded && (isRead || !this.writer.isUpload(draft))) {
       if (draft.isUnordered) return isRead ? this.fleet.issue(draft) : this.writer.issue(draft);
       if (this.#barriers.length === 0 || this.#barrierOf(draft.key, sequence) === undefined) {
-        const queue = isRead && this.#table.size === 0 ? undefined : this.#table.find(draft.key, !isRead);
-        const result = queue === undefined ? this.fleet.issue(draft) : queue.trySend(draft, sequence);
+        const isFree = isRead && this.#table.size + this.#sole.count === 0;
+        const result = isFree ? this.fleet.issue(draft) : this.#trySend(draft, sequence);
         if (result !== undefined) return result;
       }
     }
@@ -99,14 +104,14 @@ export class KeyQueues {
     if (this.open === 0) return false;
     const sequence = this.sequence ?? Number.POSITIVE_INFINITY;
     if (this.#deferredOf(key, sequence, true) !== undefined || this.#barrierOf(key, sequence)) return true;
-    return (this.#table.find(key, false)?.earliest ?? sequence) < sequence;
+    return (this.#find(key)?.earliest ?? sequence) < sequence;
   }
 
   queueOf(key: Key): KeyQueue {
-    return this.#table.find(key, true);
+    return this.#find(key) ?? this.#table.add(key);
   }
 
-  /** Numbers a bulk call, which must `end` the list. */
+  /** Numbers a bulk call. */
   list<I, R>(listed: Listed<I, R>): BulkList<I, R> {
     return new BulkList(this, listed, ++this.#calls);
   }
@@ -170,11 +175,26 @@ export class KeyQueues {
     return Promise.all(barriers.map(({ onEnd }) => new Promise<void>((resolve) => onEnd.push(resolve))));
   }
 
+  #trySend(draft: Draft, sequence: number): Promise<unknown> | undefined {
+    const group = groupOf(draft.key);
+    const queue = this.#find(draft.key, group);
+    if (queue !== undefined) return queue.trySend(draft, sequence);
+    if (draft.opcode === Opcode.GET) return this.fleet.issue(draft);
+    draft.tracker = this.#sole.track(draft, group);
+    return this.writer.issue(draft);
+  }
+
+  #find(key: Key, group = groupOf(key)): KeyQueue | undefined {
+    this.#sole.byGroup[group]?.enqueue();
+    return this.#table.groupSizes[group] === 0 ? undefined : this.#table.find(key);
+  }
+
   #listsUnder(id: string): BulkList[] {
     return this.lists.filter(({ listed }) => overlap(id, idOf(listed.prefix)));
   }
 
   #queuesUnder(id: string): KeyQueue[] {
+    this.#sole.enqueueAll();
     return this.#table.values().filter((queue) => queue.id.startsWith(id));
   }
 
@@ -195,7 +215,7 @@ export class KeyQueues {
       list.defer();
       isAnyEarlier = true;
     }
-    const all = isAnyEarlier ? this.#table.find(key, false)?.deferred : undefined;
+    const all = isAnyEarlier ? this.#find(key)?.deferred : undefined;
     const items = all && [...all].filter((item) => item.sequence < sequence && (item.isWrite || !isRead));
     return items?.length ? items : undefined;
   }
@@ -208,7 +228,7 @@ export class KeyQueues {
   #hold(call: Pick<Waiter, 'draft' | 'sequence' | 'signal' | 'steps'>, isEncoded: boolean): Promise<unknown> {
     const { draft, sequence, signal, steps } = call;
     const barrier = this.#barrierOf(draft.key, sequence);
-    const isBehind = barrier !== undefined || this.#table.find(draft.key, false) !== undefined;
+    const isBehind = barrier !== undefined || this.#find(draft.key) !== undefined;
     const bytes = isBehind || this.writer.isUpload(draft) ? heldBytesOf(draft) : 0;
     if (bytes > 0 && this.#waitingBytes > WAITING_FACTOR * this.unsentBytesMax && draft.opcode !== Opcode.GET) {
       const what = `${this.#waitingBytes} bytes of large values, and of writes behind others, wait; nothing was sent`;

@@ -16,13 +16,14 @@ import { AnswerKind, type Call, type CallTracker, type Draft } from '../calls/ca
 const { IF_ABSENT, IF_VERSION, KEEP_TTL, LEVEL_MASK, LOCAL } = RequestFlag;
 
 /** Whether the write replaces whatever the key has. */
-export function isBlind({ opcode, flags, answer }: Draft): boolean {
+export function isBlind({ opcode, flags, answer }: Record<'opcode' | 'flags' | 'answer', number>): boolean {
   // The draft of a `take` is a delete that asks for the value.
   if (opcode === Opcode.DELETE) return (flags & IF_VERSION) === 0 && answer !== AnswerKind.VALUE;
   return opcode === Opcode.SET && (flags & (IF_ABSENT | IF_VERSION | KEEP_TTL)) === 0;
 }
 
-const signatureOf = ({ flags, opcode, encoding, answer }: Draft): number =>
+/** What a write is, without its key and its arguments, in a small integer. */
+export const signatureOf = ({ flags, opcode, encoding, answer }: Draft): number =>
   flags | (opcode << 8) | (encoding << 16) | (answer << 24);
 
 export class StartedWrite implements CallTracker {
@@ -37,7 +38,6 @@ export class StartedWrite implements CallTracker {
   /** It is blind, and its result is known without a response: that of a delete from the write before it. */
   readonly mayBeSuperseded: boolean;
   readonly result: boolean | undefined;
-  readonly signature: number;
   /** Counts the key's writes. The items of a bulk call share their `sequence`. */
   readonly position: number;
   readonly isBlind: boolean;
@@ -46,17 +46,17 @@ export class StartedWrite implements CallTracker {
 
   constructor(
     private readonly writes: StartedWrites,
-    draft: Draft,
+    readonly signature: number,
     readonly sequence: number,
   ) {
     const previous = writes.last;
-    const isSet = draft.opcode === Opcode.SET;
+    const opcode = (signature >> 8) & 0xff;
+    const isSet = opcode === Opcode.SET;
     this.previous = previous;
     this.madeAs = sequence;
-    this.isBlind = isBlind(draft);
+    this.isBlind = isBlind({ opcode, flags: signature & 0xff, answer: signature >> 24 });
     this.mayBeSuperseded = this.isBlind && (isSet || previous?.mayBeSuperseded === true);
     this.result = isSet ? undefined : previous?.result === undefined;
-    this.signature = signatureOf(draft);
     this.position = ++writes.positions;
   }
 
@@ -140,15 +140,15 @@ export abstract class StartedWrites {
   /** A write has ended, or was parked. */
   protected abstract changed(ended?: StartedWrite, error?: Error): void;
 
-  add(draft: Draft, sequence: number): StartedWrite {
-    const write = new StartedWrite(this, draft, sequence);
+  add(signature: number, sequence: number): StartedWrite {
+    const write = new StartedWrite(this, signature, sequence);
     if (this.last === undefined) {
       this.first = write;
       this.isDisturbed = false;
     } else this.last.next = write;
     this.last = write;
     this.#count++;
-    this.flags |= draft.flags;
+    this.flags |= signature & 0xff;
     return write;
   }
 

@@ -73,7 +73,7 @@ export class Requests {
     draft.encoding = 0;
     draft.extrasBytes = 0;
     draft.value = undefined;
-    draft.sequel = undefined;
+    draft.sequel = draft.tracker = undefined;
     draft.isUnordered = this.#areSteps;
     draft.bulk = this.#queues.bulk;
     return draft;

@@ -15,7 +15,17 @@ import { closedError, HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { clearInterval, setInterval, setTimeout, turns } from '../base/timers.js';
 import { deadlineError, errorOf, lostError, unsentError } from '../calls/answer.js';
-import { AnswerKind, type Bulk, Call, Chunk, type Draft, ReadFlag, type Reject, type Resolve } from '../calls/call.js';
+import {
+  AnswerKind,
+  type Bulk,
+  Call,
+  Chunk,
+  type Draft,
+  Mark,
+  ReadFlag,
+  type Reject,
+  type Resolve,
+} from '../calls/call.js';
 import { HeldCalls } from '../calls/held.js';
 import { requestError } from '../calls/request-error.js';
 import { Budget, isBehind, type MishapKind, mishapOf, retryAfter, whyNotReady } from '../calls/retry.js';
@@ -458,7 +468,7 @@ export class Fleet {
 
   #refused(link: NodeLink, call: Call, status: number, epoch: number): void {
     if (status === Status.NOT_IN_SYNC) this.#map.noteLagging(link, slotOf(call.key));
-    if (call.isPart || (call.awaitsCopies && (!call.mayAwaitCopies || call.tracker?.isInTheWay))) {
+    if (call.isPart || (call.is(Mark.AWAITS_COPIES) && (call.is(Mark.AWAITS_NO_COPIES) || call.tracker?.isInTheWay))) {
       if (status === Status.MOVED) void this.#map.learn(epoch, link);
       call.fail(errorOf(status, '', call));
     } else if (!this.#followSlowHandOver(link, call, status, epoch)) {
@@ -469,7 +479,7 @@ export class Fleet {
   /** Retries a call whose slot a slow node hands over (hand-overs.ts). False: the refusal has another cause. */
   #followSlowHandOver(link: NodeLink, call: Call, status: number, epoch: number): boolean {
     const isMoved = status === Status.MOVED && epoch === this.#map.epoch;
-    const isSealed = status === Status.NOT_READY && call.isWrite && !call.awaitsCopies;
+    const isSealed = status === Status.NOT_READY && call.isWrite && !call.is(Mark.AWAITS_COPIES);
     if (!(isMoved || isSealed) || !isKeyed(call.opcode)) return false;
     const slot = slotOf(call.key);
     const { former, goal } = this.#map.slowHandOverOf(slot) ?? {};
@@ -525,7 +535,7 @@ export class Fleet {
 
   #retry(call: Call, kind: MishapKind, status: number, from?: Failed): void {
     call.tracker?.returned();
-    call.wasLost ||= kind === 'lost';
+    if (kind === 'lost') call.marks |= Mark.LOST;
     this.#budget.earn(this.#issued);
     this.#issued = 0;
     const { isWrite, attempts } = call;

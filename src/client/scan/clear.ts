@@ -6,7 +6,7 @@
 import { Horizon, Opcode, RequestFlag, Status } from '../../protocol/index.js';
 import { abortError } from '../base/abort.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
-import type { Sequel } from '../calls/call.js';
+import { Mark, type Sequel } from '../calls/call.js';
 import { spreadOf } from '../large/keys.js';
 import type { Fleet } from '../routing/fleet.js';
 import { askForStep, nodesOf, type Step } from './walk.js';
@@ -37,7 +37,7 @@ interface Progress {
 const START: Progress = { cursor: 0n, horizon: 0n, deleted: 0 };
 /** A stalled worker may yet run the lost request, and delete later writes. The caller must know, as after any write. */
 const REPEATED_MARK: Sequel = {
-  isNeeded: (call, status) => call.wasLost && status === Status.OK,
+  isNeeded: (call, status) => call.is(Mark.LOST) && status === Status.OK,
   run: () => Promise.reject(new HengeError('CONNECTION_LOST', 'its connection broke, so it may run a second time')),
 };
 

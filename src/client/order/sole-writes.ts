@@ -1,0 +1,81 @@
+/**
+ * The writes that are alone on their keys, as most are. Such a write has no queue, and only a place in an array. It gets
+ * its queue when another call on a key of its group comes, or when it does not end with its first response.
+ */
+
+import type { Call, CallTracker, Draft } from '../calls/call.js';
+import type { KeyQueue } from './key-queue.js';
+import { GROUPS, type KeyTable } from './key-table.js';
+import { type StartedWrite, signatureOf } from './started-writes.js';
+
+export class SoleWrites {
+  count = 0;
+  /** By the group of the key. */
+  readonly byGroup: (SoleWrite | undefined)[] = new Array(GROUPS).fill(undefined);
+
+  constructor(readonly table: KeyTable<KeyQueue>) {}
+
+  /** For a draft whose key has no queue, and whose group has no sole write. */
+  track(draft: Draft, group: number): CallTracker {
+    return new SoleWrite(this, group, typeof draft.key === 'string' ? draft.key : undefined, signatureOf(draft));
+  }
+
+  enqueueAll(): void {
+    for (const write of this.byGroup) write?.enqueue();
+  }
+}
+
+class SoleWrite implements CallTracker {
+  #call: Call | undefined;
+
+  /** A key that is bytes may have changed, and is read from the frame. */
+  constructor(
+    private readonly writes: SoleWrites,
+    private readonly group: number,
+    private readonly key: string | undefined,
+    private readonly signature: number,
+  ) {}
+
+  get isInTheWay(): boolean {
+    return false;
+  }
+
+  attach(call: Call): void {
+    this.#call = call;
+    this.writes.byGroup[this.group] = this;
+    this.writes.count++;
+  }
+
+  returned(): void {
+    this.enqueue().returned();
+  }
+
+  resend(send: () => void): void {
+    send();
+  }
+
+  succeeded(value: unknown): unknown {
+    if (value instanceof Promise) return this.enqueue().succeeded(value);
+    this.#vacate();
+    return value;
+  }
+
+  failed(): void {
+    this.#vacate();
+  }
+
+  enqueue(): StartedWrite {
+    const call = this.#call as Call;
+    // Every call that will meet it is a later one.
+    const write = this.writes.table.add(this.key ?? call.key).add(this.signature, 0);
+    write.attach(call);
+    call.tracker = write;
+    this.#vacate();
+    return write;
+  }
+
+  #vacate(): void {
+    this.writes.byGroup[this.group] = undefined;
+    this.writes.count--;
+  }
+}
