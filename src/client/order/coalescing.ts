@@ -5,7 +5,7 @@
  *   increments, appends          their sum; a result is the total without the later parts
  *   touches, sets with keepTtl   the last one
  *   ifAbsent, ifVersion, take    the first one, after which the others must find nothing to do
- *   a plain set and its sequel   the last state (folding.ts)
+ *   calls behind a set or delete the last state (folding.ts)
  */
 
 import { Opcode, RequestFlag, type Version } from '../../protocol/index.js';
@@ -15,7 +15,7 @@ import { type Count, safeNumber } from '../calls/answer.js';
 import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
 import { CREATED_TTL_AT, DELTA_AT, INITIAL_AT } from '../calls/extras.js';
 import { hasWrapper } from '../codec/codec.js';
-import { type Coalesced, canFold, fold } from './folding.js';
+import { beginsFold, type Coalesced, fold, isFoldable } from './folding.js';
 import { fail, type Waiter } from './waiter.js';
 
 const { IF_ABSENT, IF_VERSION, KEEP_TTL, NO_CREATE } = RequestFlag;
@@ -29,36 +29,58 @@ const LAG_SHARE = 1 / 8;
 /** Only some writes of a coalesced run may deserve these. */
 const SIZE_FAILURES: readonly HengeErrorCode[] = ['OVERFLOW', 'VALUE_TOO_LARGE', 'OUT_OF_MEMORY', 'PROTECTED_FULL'];
 
-/** The waiting writes that one request can stand for, beginning with the first. */
-export function runOf(waiters: Fifo<Waiter>, nowMs: number, valueBytesMax: number): Waiter[] {
-  const first = waiters.first as Waiter;
-  const run = [first];
-  let appendedBytes = 0;
-  let looks = 0;
+/** Waiting calls, and the request that stands for them. */
+export interface Run extends Coalesced {
+  readonly waiters: readonly Waiter[];
+}
+
+/** The run that begins with the first waiting write, if there is one. */
+export function runOf(waiters: Fifo<Waiter>, nowMs: number, valueBytesMax: number): Run | undefined {
+  const { draft: first, sinceMs } = waiters.first as Waiter;
   // A read may see later writes. It does so here only if the queue would otherwise fall behind.
-  const isLagging = nowMs - first.sinceMs > first.draft.deadlineMs * LAG_SHARE;
+  const isLagging = nowMs - sinceMs > first.deadlineMs * LAG_SHARE;
   const isLong = isLagging || waiters.peak > SHORT;
-  const isOrdinary = ({ draft: { value }, steps }: Waiter): boolean =>
-    steps?.madeAs === undefined &&
-    (typeof value === 'string' || typeof value === 'object' ? Buffer.byteLength(value) : 0) <= valueBytesMax;
-  for (const waiter of isOrdinary(first) ? waiters : []) {
-    const { draft, state, signal } = waiter;
-    if (++looks > RUN_MAX.writes) break;
-    if (waiter === first || state === 'gone') continue;
-    if (draft.opcode === Opcode.APPEND) appendedBytes += (draft.value as string | Uint8Array).length;
-    if (state !== 'ready' || signal?.aborted || appendedBytes > RUN_MAX.appendedBytes) break;
-    if (!isOrdinary(waiter) || draft.deadlineMs < first.draft.deadlineMs) break;
-    if (canCoalesce(first.draft, draft) || (isLong && canFold(first.draft, draft))) run.push(waiter);
-    else if (!isLong) break;
-    else if (draft.opcode === Opcode.GET ? !isLagging : !commutes(first.draft, draft)) break;
+  const mayPass = (draft: Draft): boolean =>
+    draft.opcode === Opcode.GET ? isLagging : isLong && commutes(first, draft);
+  const select = (joins: (first: Draft, later: Draft) => boolean): Waiter[] => {
+    const run: Waiter[] = [];
+    for (const waiter of candidatesIn(waiters, valueBytesMax)) {
+      if (waiter.draft === first || joins(first, waiter.draft)) run.push(waiter);
+      else if (!mayPass(waiter.draft)) break;
+    }
+    return run;
+  };
+  const foldable = isLong && beginsFold(first) ? select(isFoldable) : [];
+  const folded = foldable.length > 1 ? fold(foldable.map(({ draft }) => draft)) : undefined;
+  if (folded !== undefined && folded.count > 1) return { ...folded, waiters: foldable.slice(0, folded.count) };
+  const alike = select(canCoalesce);
+  return alike.length > 1 ? { ...coalesce(alike.map(({ draft }) => draft)), waiters: alike } : undefined;
+}
+
+/** The first waiters, up to one that needs a request or a deadline of its own. */
+function* candidatesIn(waiters: Fifo<Waiter>, valueBytesMax: number): Generator<Waiter> {
+  const { deadlineMs } = (waiters.first as Waiter).draft;
+  let [looks, appendedBytes] = [0, 0];
+  for (const waiter of waiters) {
+    const { draft, state, signal, steps } = waiter;
+    if (state === 'gone') continue;
+    const bytes =
+      typeof draft.value === 'string' || typeof draft.value === 'object' ? Buffer.byteLength(draft.value) : 0;
+    if (draft.opcode === Opcode.APPEND) appendedBytes += bytes;
+    if (++looks > RUN_MAX.writes || appendedBytes > RUN_MAX.appendedBytes || bytes > valueBytesMax) return;
+    if (state !== 'ready' || signal?.aborted || steps?.madeAs !== undefined || draft.deadlineMs < deadlineMs) return;
+    yield waiter;
   }
-  return run;
 }
 
 /** Resolves to the first write's result, and settles the others. They keep their places if nothing was done. */
-export async function issueRun(run: readonly Waiter[], issue: (draft: Draft) => Promise<unknown>): Promise<unknown> {
-  const [first, ...others] = run as [Waiter, ...Waiter[]];
-  const { draft, resultOf } = coalesce(run.map((waiter) => waiter.draft));
+export async function issueRun(
+  { waiters, draft, resultOf }: Run,
+  issue: (draft: Draft) => Promise<unknown>,
+): Promise<unknown> {
+  const [first, ...others] = waiters as [Waiter, ...Waiter[]];
+  draft.deadlineMs = first.draft.deadlineMs;
+  draft.marks = first.draft.marks;
   for (const waiter of others) waiter.state = 'coalesced';
   let response: unknown;
   try {
@@ -116,10 +138,9 @@ function coalesce(drafts: readonly Draft[]): Coalesced {
   const first = drafts[0] as Draft;
   if (first.opcode === Opcode.INCREMENT) return sumOf(drafts, copyOfDraft(first));
   if (first.opcode === Opcode.APPEND) return concatenationOf(drafts, copyOfDraft(first));
-  if (canFold(first, first)) return fold(drafts);
   if (first.opcode === Opcode.DELETE || (first.flags & (IF_ABSENT | IF_VERSION)) !== 0)
     return { draft: first, resultOf: (response, at) => (at === 0 ? response : undefined) };
-  const draft = Object.assign(copyOfDraft(drafts.at(-1) as Draft), { deadlineMs: first.deadlineMs });
+  const draft = copyOfDraft(drafts.at(-1) as Draft);
   // A missing key gets the time to live of the first set.
   if (first.opcode === Opcode.SET) draft.extras.set(first.extras);
   return { draft, resultOf: (response) => response };

@@ -1,11 +1,13 @@
 /**
- * Folds waiting calls that begin with a plain set. From that set on the key's state is known, so the client can work out
- * their results, and one blind write of the last state stands for all of them. Pure.
+ * Folds waiting calls that begin with a set or a delete. From there on the key's value is known, so the client can work
+ * out their results, and one blind write of the last state stands for all of them. Pure.
  */
 
-import { Opcode, RequestFlag } from '../../protocol/index.js';
+import { Encoding, Opcode, RequestFlag } from '../../protocol/index.js';
 import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
+import { CREATED_TTL_AT, DELTA_AT, INITIAL_AT, TTL_AT } from '../calls/extras.js';
 import { hasWrapper } from '../codec/codec.js';
+import { isBlind } from './started-writes.js';
 
 const { KEEP_TTL, LEVEL_MASK, LOCAL } = RequestFlag;
 
@@ -15,45 +17,75 @@ export interface Coalesced {
   resultOf(response: unknown, index: number): unknown;
 }
 
+interface Item extends Pick<Draft, 'encoding' | 'value'> {
+  readonly ttlMs: bigint;
+}
+
+/** Whether the draft leaves a value that does not depend on the old one. */
+export const beginsFold = (draft: Draft): boolean =>
+  isFoldable(draft, draft) && (draft.opcode === Opcode.SET || isBlind(draft));
+
 /** A value with a wrapper may be missing although it is stored. */
-export function canFold(first: Draft, later: Draft): boolean {
-  const { opcode, flags, answer, encoding } = later;
-  if (first.opcode !== Opcode.SET || (first.flags & ~(LEVEL_MASK | LOCAL)) !== 0 || hasWrapper(first.encoding))
-    return false;
+export function isFoldable(first: Draft, { opcode, flags, answer, encoding }: Draft): boolean {
+  const usual = first.flags & (LEVEL_MASK | LOCAL);
   if (opcode === Opcode.GET) return answer === AnswerKind.VALUE && flags === 0;
-  if (opcode === Opcode.SET) return (flags & ~KEEP_TTL) === first.flags && !hasWrapper(encoding);
-  return (opcode === Opcode.DELETE || opcode === Opcode.TOUCH) && flags === first.flags;
+  if (opcode === Opcode.SET) return (flags & ~KEEP_TTL) === usual && !hasWrapper(encoding);
+  return flags === usual && (opcode === Opcode.DELETE || opcode === Opcode.TOUCH || answer === AnswerKind.NUMBER);
 }
 
-export function fold(drafts: readonly Draft[]): Coalesced {
+/** Folds as many of the drafts as one request can stand for; `count` may be 0. */
+export function fold(drafts: readonly Draft[]): Coalesced & { readonly count: number } {
   const first = drafts[0] as Draft;
-  let stored: Draft | undefined;
-  let expiry = first;
-  const found = drafts.map((draft) => {
-    const before = stored;
-    const keepsTtl = before !== undefined && (draft.flags & KEEP_TTL) !== 0;
-    if (draft.opcode === Opcode.TOUCH || (draft.opcode === Opcode.SET && !keepsTtl)) expiry = draft;
-    if (draft.opcode === Opcode.SET) stored = draft;
-    else if (draft.opcode === Opcode.DELETE) stored = undefined;
-    return before;
-  });
-  const draft = Object.assign(copyOfDraft(stored ?? first), { flags: first.flags, deadlineMs: first.deadlineMs });
-  draft.extras.set(expiry.extras);
-  if (stored === undefined)
-    Object.assign(draft, {
-      opcode: Opcode.DELETE,
-      answer: AnswerKind.FOUND,
-      value: undefined,
-      encoding: 0,
-      extrasBytes: 0,
-    });
-  return { draft, resultOf: (_, index) => resultOf(drafts[index] as Draft, found[index]) };
+  const states: (Item | undefined)[] = [];
+  let count = 0;
+  let hasBlindWrite = false;
+  for (const draft of drafts) {
+    const state = stateAfter(draft, states.at(-1));
+    if (state === 'unknown') break;
+    states.push(state);
+    // A set with keepTtl must not end a key's doubt, and only a delete can give the result of a delete.
+    hasBlindWrite ||= isBlind(draft);
+    if (hasBlindWrite && (first.opcode === Opcode.SET || state === undefined)) count = states.length;
+  }
+  const resultOf = (response: unknown, at: number): unknown =>
+    at === 0 && first.opcode === Opcode.DELETE
+      ? response
+      : resultBetween(drafts[at] as Draft, states[at - 1], states[at]);
+  return { count, draft: writeOf(states[count - 1], copyOfDraft(first)), resultOf };
 }
 
-function resultOf({ answer, decoder, key }: Draft, found: Draft | undefined): unknown {
-  if (answer === AnswerKind.FOUND) return found !== undefined;
-  if (answer !== AnswerKind.VALUE || found === undefined) return undefined;
-  const { encoding, value } = found;
+function stateAfter(draft: Draft, item: Item | undefined): Item | undefined | 'unknown' {
+  const { opcode, flags, encoding, value, extras } = draft;
+  if (opcode === Opcode.GET) return item;
+  if (opcode === Opcode.DELETE) return undefined;
+  if (opcode === Opcode.INCREMENT) return incremented(extras, item);
+  const ttlMs = extras.readBigUInt64LE(TTL_AT);
+  if (opcode === Opcode.TOUCH) return item && { ...item, ttlMs };
+  return { encoding, value, ttlMs: item !== undefined && (flags & KEEP_TTL) !== 0 ? item.ttlMs : ttlMs };
+}
+
+function incremented(extras: Buffer, item: Item | undefined): Item | 'unknown' {
+  if (item !== undefined && typeof item.value !== 'number') return 'unknown';
+  const value = Number(item?.value ?? 0) + Number(extras.readBigInt64LE(item === undefined ? INITIAL_AT : DELTA_AT));
+  const ttlMs = item?.ttlMs ?? extras.readBigUInt64LE(CREATED_TTL_AT);
+  return Number.isSafeInteger(value) ? { encoding: Encoding.INTEGER, value, ttlMs } : 'unknown';
+}
+
+function writeOf(item: Item | undefined, draft: Draft): Draft {
+  draft.flags &= LEVEL_MASK | LOCAL;
+  draft.encoding = item?.encoding ?? 0;
+  draft.value = item?.value;
+  if (item === undefined)
+    return Object.assign(draft, { opcode: Opcode.DELETE, answer: AnswerKind.FOUND, extrasBytes: 0 });
+  draft.extras.writeBigUInt64LE(item.ttlMs, TTL_AT);
+  return draft;
+}
+
+function resultBetween({ answer, decoder, key }: Draft, before: Item | undefined, after: Item | undefined): unknown {
+  if (answer === AnswerKind.FOUND) return before !== undefined;
+  if (answer === AnswerKind.NUMBER) return after?.value;
+  if (answer !== AnswerKind.VALUE || before === undefined) return undefined;
+  const { encoding, value } = before;
   if (typeof value === 'number' || typeof value === 'bigint') return value;
   return decoder?.open({ encoding, bytes: Buffer.from(value as string) }, { key, flags: 0, answer, deadlineAt: 0 });
 }

@@ -18,7 +18,7 @@ import { Fifo } from '../base/fifo.js';
 import { type Call, Draft, Mark, ReadFlag, type Reject } from '../calls/call.js';
 import { hasWrapper } from '../codec/codec.js';
 import type { Fleet } from '../routing/fleet.js';
-import { issueRun, runOf } from './coalescing.js';
+import { issueRun, type Run, runOf } from './coalescing.js';
 import type { KeyTable } from './key-table.js';
 import { isBlind, type StartedWrite, StartedWrites, signatureOf } from './started-writes.js';
 import { fail, lateError, unansweredError, type Waiter } from './waiter.js';
@@ -230,11 +230,11 @@ export class KeyQueue extends StartedWrites {
       const isAlone = draft.opcode !== Opcode.GET && this.last === undefined;
       const run = isAlone
         ? runOf(this.#waiters as Fifo<Waiter>, this.parts.fleet.now, this.parts.fleet.valueBytesMax ?? 0)
-        : [];
+        : undefined;
       waiter.state = 'gone';
       this.#shorten(waiter);
       if (this.overwrittenBy > (steps?.madeAs ?? Infinity) && isBlind(draft)) waiter.resolve(undefined);
-      else if (run.length > 1 || this.#runsAlone(waiter)) this.#startAlone(waiter, run);
+      else if (run !== undefined || this.#runsAlone(waiter)) this.#startAlone(waiter, run);
       else if (draft.opcode !== Opcode.GET || (isInTurn && this.#mayPipeline(draft)))
         waiter.resolve(this.#send(draft, sequence));
       else
@@ -307,14 +307,14 @@ export class KeyQueue extends StartedWrites {
   }
 
   /** Starts a write behind which nothing is pipelined. */
-  #startAlone({ draft, steps, sequence, resolve }: Waiter, run: readonly Waiter[]): void {
+  #startAlone({ draft, steps, sequence, resolve }: Waiter, run: Run | undefined): void {
     const { writer } = this.parts;
     const write = this.add(signatureOf(draft), sequence);
     write.isUpload = writer.isUpload(draft);
-    write.madeAs = steps?.madeAs ?? run.findLast((waiter) => isBlind(waiter.draft))?.sequence ?? sequence;
+    write.madeAs = steps?.madeAs ?? run?.waiters.findLast((waiter) => isBlind(waiter.draft))?.sequence ?? sequence;
     const issue = async (one: Draft): Promise<unknown> =>
       steps?.run?.(one.deadlineMs) ?? (write.isUpload ? writer.upload(one) : writer.issue(one));
-    const result = run.length > 1 ? issueRun(run, issue) : issue(draft);
+    const result = run === undefined ? issue(draft) : issueRun(run, issue);
     write.endWith(result);
     resolve(result);
   }

@@ -93,6 +93,20 @@ it('sets with touches, reads, takes and deletes between them take a few requests
   expect(server.seen.length).toBeLessThan(20);
 });
 
+it.for([
+  [0, 8],
+  [1, 4],
+  [4, 7],
+])('the writes %i and %i in turn take a few requests', async (kinds) => {
+  const run = (cache: Henge, n: number) => WRITES[kinds[n % 2] as number]?.(cache, 'k', n);
+  await using reference = fakeHenge();
+  const expected = [];
+  for (let n = 0; n < 200; n++) expected.push(await run(reference, n));
+  expect(await Promise.all(expected.map((_, n) => run(client, n)))).toEqual(expected);
+  expect(await client.get('k')).toBe(await reference.get('k'));
+  expect(server.seen.length).toBeLessThan(20);
+});
+
 it('a loaded value does not outlive a later clear', async () => {
   await Promise.all([client.getOrSet('k', () => 'old'), client.clear()]);
   expect(await client.has('k')).toBe(false);
