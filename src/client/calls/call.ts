@@ -161,7 +161,7 @@ export class Draft {
   /** The first marks of its call. */
   marks = 0;
   bulk: Bulk | undefined = undefined;
-  /** It needs no place in its key's queue: it is a step of a call that has one, or upkeep that any later write voids. */
+  /** It needs no place in its key's queue: it is a step of a call that has one, or upkeep that a later write voids. */
   isUnordered = false;
   tracker: CallTracker | undefined = undefined;
   /** From the pool: a small buffer of its own would have to leave the heap for the view. */

@@ -4,8 +4,8 @@
  *   started writes ◀── waiting calls ◀── deferred items of bulk calls
  *   (started-writes.ts)                  (bulk-list.ts)
  *
- * A write starts when the earlier ones have ended, or if it may be pipelined behind them. A read is pipelined behind any
- * write, since it can be repeated: if a write may have run after it, it waits for that write's end and asks again.
+ * A write starts when the earlier ones have ended, or if it may be pipelined behind them. A read is pipelined behind
+ * any write, since it can be repeated: if a write may have run after it, it waits for that write's end and asks again.
  *
  * Deadlines run while calls wait for the cluster, but not while they wait for this client's own work: compression, an
  * upload, or a bulk call's window.

@@ -27,7 +27,7 @@ export const signatureOf = ({ flags, opcode, encoding, answer }: Draft): number 
   flags | (opcode << 8) | (encoding << 16) | (answer << 24);
 
 export class StartedWrite implements CallTracker {
-  /** `returned`: it did not run, and pauses. `parked`: it waits for the others. `running`: it takes several requests. */
+  /** `returned`: it did not run, and pauses. `parked`: it waits for others. `running`: it takes several requests. */
   state: 'sent' | 'returned' | 'parked' | 'running' | 'ended' = 'running';
   previous: StartedWrite | undefined;
   next: StartedWrite | undefined = undefined;

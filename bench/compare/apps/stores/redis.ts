@@ -27,7 +27,7 @@ export async function onRedis(remote: Remote): Promise<Stores> {
     return value;
   }
 
-  /** A value is valid while its tags have the versions that were read before its load. One round trip reads them all. */
+  /** A value is valid while its tags have the versions that were read before its load. One round trip reads them. */
   async function tagged<T>(key: string, load: () => Promise<T>, tags: readonly string[]): Promise<T> {
     const [text, ...versions] = await redis.mGet([key, ...tags.map((tag) => `tag:${tag}`)]);
     const stamp = versions.join();
