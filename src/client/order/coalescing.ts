@@ -18,7 +18,7 @@ import { hasWrapper } from '../codec/codec.js';
 import { beginsFold, type Coalesced, fold, isFoldable } from './folding.js';
 import { fail, type Waiter } from './waiter.js';
 
-const { IF_ABSENT, IF_VERSION, KEEP_TTL, NO_CREATE } = RequestFlag;
+const { IF_ABSENT, IF_VERSION, KEEP_TTL, LEVEL_MASK, NO_CREATE } = RequestFlag;
 /** The limits of one run. So many safe integers cannot overflow 64 bits, and the bytes fit the usual `--max-value`. */
 const RUN_MAX = { writes: 1_000, appendedBytes: 256 * 1_024 };
 const VERSION_AT = 8;
@@ -103,7 +103,7 @@ export async function issueRun(
 /** Whether `later` can join a run that begins with `first`. */
 function canCoalesce(first: Draft, later: Draft): boolean {
   const { opcode, flags, extras, extrasBytes } = first;
-  if (opcode !== later.opcode || flags !== later.flags) return false;
+  if (opcode !== later.opcode || sharedFlagsOf(first) !== sharedFlagsOf(later)) return false;
   const isEqualFrom = (at: number): boolean => extras.compare(later.extras, at, extrasBytes, at, extrasBytes) === 0;
   switch (opcode) {
     case Opcode.INCREMENT:
@@ -125,6 +125,12 @@ function canCoalesce(first: Draft, later: Draft): boolean {
     default:
       return first.answer === AnswerKind.VALUE && later.answer === AnswerKind.VALUE;
   }
+}
+
+/** The later conditional sets of a run store nothing, and a refusal is as linearizable at `quorum` as at `all`. */
+function sharedFlagsOf({ opcode, flags }: Draft): number {
+  const isConditional = opcode === Opcode.SET && (flags & (IF_ABSENT | IF_VERSION)) !== 0;
+  return isConditional && (flags & LEVEL_MASK) !== 0 ? flags | LEVEL_MASK : flags;
 }
 
 /** Whether a run may pass a touch: it leaves the key present, and neither changes nor reports its expiry later. */

@@ -275,6 +275,7 @@ export class KeyQueue extends StartedWrites {
     draft.mayHedge = false;
     const { opcode, flags, answer, decoder, deadlineMs } = draft;
     const key = typeof draft.key === 'string' ? draft.key : Buffer.from(draft.key);
+    const issuedAt = fleet.now;
     const response = fleet.issue(draft);
     const call = fleet.sharedReads.last;
     const settle = (result: unknown): unknown => {
@@ -285,7 +286,8 @@ export class KeyQueue extends StartedWrites {
       if (isPipelined && isBehind && disturbances === this.disturbances) return result;
       const again = Object.assign(new Draft(), { opcode, key, flags, answer, decoder, deadlineMs, mayHedge: false });
       again.encoding = Purpose.OWN;
-      const sinceMs = call === undefined ? fleet.now : call.deadlineAt - deadlineMs;
+      // A shared request has the latest deadline of its callers.
+      const sinceMs = call === undefined || call.sharers !== undefined ? issuedAt : call.deadlineAt - deadlineMs;
       const current = this.#readAgain({ draft: again, sequence, sinceMs }, effects, response);
       // Replicas must answer in a failover, and a degraded read may lack a write at `one`.
       const mayLack = call?.is(Mark.HAS_PARTS) && (this.flags & RequestFlag.LEVEL_MASK) === 0;

@@ -51,6 +51,7 @@ const DRAWN = {
   'flapping quickly, slow again while its slots are on their way back': 2_028_553_254,
   'late and demoted by hand, a graceful stop lets the hand-over end': 599_952_858,
   '200 ms late, a graceful stop lets the hand-over end': 2_028_553_306,
+  '200 ms late, conditional sets at quorum and all share a request': 1_547_091_056,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [

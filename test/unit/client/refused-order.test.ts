@@ -122,6 +122,14 @@ it('a call keeps its own deadline behind a write with a longer one, and does not
   expect([await client.get('k'), Henge.partsOf(client).queues.open]).toEqual([1, 0]);
 });
 
+it('reads that share a request behind a write keep their own deadlines', async () => {
+  server.intercept = ({ opcode }) => (opcode === Opcode.SET ? { status: Status.NOT_READY } : 'serve');
+  const patient = [client.set('k', 1), client.get('k')];
+  await expect(client.get('k', { deadlineMs: 200 })).rejects.toMatchObject({ code: 'DEADLINE' });
+  server.intercept = () => 'serve';
+  expect(await Promise.all(patient)).toEqual([undefined, 1]);
+});
+
 it("the near cache knows the last batch of the client's own setMany", async () => {
   await using cache = fakeHenge({ near: true });
   await cache.set('k9999', 'old');
