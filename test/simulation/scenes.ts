@@ -205,6 +205,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     'found: a replica explains a cleared key as deleted, though its leader confirmed the miss',
     () => simulate({ ...seedWorldOf(2_028_553_196), hasDemotions: true }),
   ],
+  [
+    'found: a read that shares a request at the end of a long tick keeps its deadline',
+    () => simulate({ ...seedWorldOf(1_547_090_971), hasDemotions: true }),
+  ],
   ...FOUND_ORDERS.map((seed): [string, Scene] => [
     `found: order, seed ${seed}`,
     () => simulateOrder(orderPlotOf(seed)),

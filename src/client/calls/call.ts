@@ -231,6 +231,8 @@ export interface Sharer {
 
 /** A pipeline, as its calls see it. */
 interface Carrier {
+  /** Afterwards the deadlines of its calls are final. */
+  readClock(): number;
   readonly destination: Destination | undefined;
   isUnsent(call: Call): boolean;
   isOverdue(deadlineAt: number): boolean;

@@ -94,7 +94,7 @@ export class SharedReads {
 
   #share(call: Call, deadlineMs: number): Promise<unknown> {
     return new Promise((resolve: Resolve, reject: Reject) => {
-      const deadlineAt = this.deadlines.now() + deadlineMs;
+      const deadlineAt = (call.pipeline?.readClock() ?? this.deadlines.now()) + deadlineMs;
       const isUneven = deadlineAt !== call.deadlineAt;
       const sharers = call.share({ resolve, reject, deadlineAt });
       if (isUneven) this.#uneven.set(sharers, call);

@@ -15,11 +15,12 @@ const CALLS_MIN = 256;
 
 export class PendingCalls {
   /** A free index has no call. */
-  readonly calls: (Call | undefined)[] = [];
+  calls: (Call | undefined)[] = [];
   #generations = new Uint16Array(0);
   /** Stack of free indexes. */
   #free = new Uint16Array(0);
   #freeCount = 0;
+  #added = 0;
 
   constructor(private readonly countMax: number) {}
 
@@ -43,7 +44,15 @@ export class PendingCalls {
   /** Adds the call that has the latest `nextId()`. */
   add(call: Call): void {
     this.#freeCount--;
+    this.#added++;
     this.calls[call.id & INDEX_MASK] = call;
+  }
+
+  /** Copies `calls` now and then: V8 records each store of a new object into an old array, but not into a new one. */
+  rejuvenate(): void {
+    if (this.#added < 2 * this.calls.length) return;
+    this.#added = 0;
+    this.calls = this.calls.slice();
   }
 
   find(id: number): Call | undefined {

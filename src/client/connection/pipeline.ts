@@ -171,7 +171,7 @@ export class Pipeline implements FrameSink, Flushed {
     const joined = shared?.join(draft, chunk);
     if (joined !== undefined) return joined;
 
-    if (this.#batchBytes === 0 || !this.#isFlushScheduled) this.#readClock();
+    if (this.#batchBytes === 0 || !this.#isFlushScheduled) this.readClock();
     else this.#untimed++;
     if (draft.deadlineMs < GATHER_TURNS_MIN * (this.deadlines.slowTurnMs || HOLD_MS_MAX)) this.#isHurried = true;
     // The executor runs at once.
@@ -206,7 +206,7 @@ export class Pipeline implements FrameSink, Flushed {
     if (this.#chunk.end + call.bytes > this.#chunk.bytes.length) this.#nextChunk(call.bytes);
     const chunk = this.#chunk;
     const id = this.#pending.nextId();
-    const nowMs = this.#readClock();
+    const nowMs = this.readClock();
     this.#isHurried = true;
     call.chunk.bytes.copy(chunk.bytes, chunk.end, call.start, call.start + call.bytes);
     chunk.view.setInt32(chunk.end + 8, id, true);
@@ -217,7 +217,7 @@ export class Pipeline implements FrameSink, Flushed {
   }
 
   /** After a long tick, untimed calls may have been made at its very end. So their deadlines count from there. */
-  #readClock(nowMs = this.deadlines.now()): number {
+  readClock(nowMs = this.deadlines.now()): number {
     const passedMs = nowMs - this.#clockMs;
     if (passedMs > SWEEP_MS && this.#untimed > 0) {
       for (const call of this.#pending.calls) {
@@ -289,7 +289,8 @@ export class Pipeline implements FrameSink, Flushed {
 
   endTick(nowMs: number): void {
     this.#isFlushScheduled = false;
-    this.#readClock(nowMs);
+    this.readClock(nowMs);
+    this.#pending.rejuvenate();
   }
 
   /** Hands the batch to the connection, unless there is none or it is still writing the one before. */

@@ -1,5 +1,5 @@
 /**
- * The writes that are alone on their keys, as most are. Such a write has no queue, and only a place in an array. It gets
+ * The writes that are alone on their keys, as most are. Such a write has no queue, only a place in an array. It gets
  * its queue when another call on a key of its group comes, or when it does not end with its first response.
  */
 
@@ -11,12 +11,16 @@ import { type StartedWrite, signatureOf } from './started-writes.js';
 export class SoleWrites {
   count = 0;
   /** By the group of the key. */
-  readonly byGroup: (SoleWrite | undefined)[] = new Array(GROUPS).fill(undefined);
+  byGroup: (SoleWrite | undefined)[] = new Array(GROUPS).fill(undefined);
+  #tracked = 0;
 
   constructor(readonly table: KeyTable<KeyQueue>) {}
 
   /** For a draft whose key has no queue, and whose group has no sole write. */
   track(draft: Draft, group: number): CallTracker {
+    // See PendingCalls.rejuvenate.
+    this.#tracked = (this.#tracked + 1) % GROUPS;
+    if (this.#tracked === 0) this.byGroup = this.byGroup.slice();
     return new SoleWrite(this, group, typeof draft.key === 'string' ? draft.key : undefined, signatureOf(draft));
   }
 
