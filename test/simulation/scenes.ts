@@ -89,6 +89,7 @@ const FOUND: readonly number[] = [
   1_824_896_102,
 ];
 const FOUND_ORDERS: readonly number[] = [
+  1_618_145_663,
   // A refused ifAbsent deleted the chunks that a later delete was checking.
   1_933_957_596,
   // A coalesced increment reported the expiry from before a touch.

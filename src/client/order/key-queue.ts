@@ -282,6 +282,7 @@ export class KeyQueue extends StartedWrites {
       // A write that meets a wrapper may take a second step, and its response may still wait for a quorum.
       const isBehind =
         call?.wasAnsweredBy(last?.call?.pipeline) &&
+        !last?.mayCorrectTtl(flags) &&
         (last?.isBlind || last?.state === 'ended' || !hasWrapper(call.responseEncoding));
       if (isPipelined && isBehind && disturbances === this.disturbances) return result;
       const again = Object.assign(new Draft(), { opcode, key, flags, answer, decoder, deadlineMs, mayHedge: false });
@@ -302,7 +303,15 @@ export class KeyQueue extends StartedWrites {
     effects: number,
     first: Promise<unknown>,
   ): Promise<unknown> {
-    const issue = async (): Promise<unknown> => this.parts.fleet.issue(this.#shorten(read));
+    const { fleet } = this.parts;
+    const issue = async (): Promise<unknown> => {
+      const { last, effects: effectsBefore } = this;
+      const response = fleet.issue(this.#shorten(read));
+      if (!last?.mayCorrectTtl(read.draft.flags)) return response;
+      // The read may see this later write, but not half of it.
+      const behind = { draft: read.draft, sequence: last.sequence + 1, sinceMs: fleet.now };
+      return response.then(() => this.#readAgain(behind, effectsBefore, response).catch(() => response));
+    };
     return new Promise((resolve, reject) => {
       this.follow({ ...read, proceed: () => resolve(effects === this.effects ? first : issue()), reject });
     });

@@ -13,7 +13,7 @@
 import { Opcode, REQUEST_HEADER_BYTES, RequestFlag } from '../../protocol/index.js';
 import { AnswerKind, type Call, type CallTracker, type Draft } from '../calls/call.js';
 
-const { IF_ABSENT, IF_VERSION, KEEP_TTL, LEVEL_MASK, LOCAL } = RequestFlag;
+const { IF_ABSENT, IF_VERSION, KEEP_TTL, LEVEL_MASK, LOCAL, WANT_META } = RequestFlag;
 
 /** Whether the write replaces whatever the key has. */
 export function isBlind({ opcode, flags, answer }: Record<'opcode' | 'flags' | 'answer', number>): boolean {
@@ -97,6 +97,12 @@ export class StartedWrite implements CallTracker {
       () => this.writes.end(this, true, undefined),
       (error) => this.failed(error),
     );
+  }
+
+  /** Whether a second step may change the expiry that a read with these flags sees: `keepTtl` on a missing value. */
+  mayCorrectTtl(readFlags: number): boolean {
+    const keepsTtl = ((this.signature >> 8) & 0xff) === Opcode.SET && (this.signature & KEEP_TTL) !== 0;
+    return keepsTtl && this.state !== 'ended' && (readFlags & WANT_META) !== 0;
   }
 
   /** Whether the draft may be pipelined behind this write. */
