@@ -358,11 +358,16 @@ void Leader::countVote(Pending* pending, size_t link) {
 }
 
 void Leader::askOthers(uint64_t nowMs) {
+  // An heir's vote ends with its epoch, and the end of its failover may be all that the next epoch waits for.
+  constexpr size_t LOOKS_PER_MS = 256;
+  const uint64_t soonMs = nowMs + 1 + pendings_.size() / LOOKS_PER_MS;
   askAgainAtMs_ = nowMs + ASK_AGAIN_MS;
   mustAskOthers_ = false;
   for (const uint64_t ticket : pendings_.tickets()) {
     const Pending& pending = *pendings_.find(ticket);
-    const bool isStranded = nowMs >= epochAtMs_ + HEIR_WAIT_MS && !copies_.slots.leads(pending.slot);
+    const bool awaitsHeir = !copies_.slots.leads(pending.slot);
+    const bool isStranded = awaitsHeir && nowMs >= epochAtMs_ + HEIR_WAIT_MS;
+    if (awaitsHeir && !isStranded) askAgainAtMs_ = std::min(askAgainAtMs_, soonMs);
     if (isStranded && pending.isRefusal()) fail(pending);
     else if (pending.kind == Pending::Kind::WRITE && !askOthersFor(ticket)) mustAskOthers_ = true;
   }

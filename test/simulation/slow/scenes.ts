@@ -52,6 +52,7 @@ const DRAWN = {
   'late and demoted by hand, a graceful stop lets the hand-over end': 599_952_858,
   '200 ms late, a graceful stop lets the hand-over end': 2_028_553_306,
   '200 ms late, conditional sets at quorum and all share a request': 1_547_091_056,
+  '200 ms late, a write gets the vote of its next leader before the next epoch': 1_655_404_544,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [
