@@ -38,8 +38,13 @@ void keepLeader(const View& view, Row* row, const Row& old, const SlotMoment& be
 }
 
 // Whether this replica's slot was handed over before the epoch, though no frame of the target has arrived yet: the
-// epoch that ends the change then names the target as the leader.
-bool wasHandedUnnoticed(const View& view, const Row& old, const SlotMoment& before, const SlotArrival& arrival) {
+// epoch that ends the change then names the target as the leader. If the source is absent, the target may lead by a
+// failover instead, and lack writes itself.
+bool wasHandedUnnoticed(const View& view, const Row& old, const Row& next, const SlotMoment& before,
+                        const SlotArrival& arrival) {
+  const int source = view.rankOfNode(next, before.leader);
+  const RowRole role = source < 0 ? RowRole::MEMBER : roleOf(next.entries[source].role);
+  if (role == RowRole::AWAY || role == RowRole::RETURNING) return false;
   const int rank = view.rankOfNode(old, arrival.leader);
   return isCopy(before.state) && arrival.isCopy && isContiguous(before, arrival.epoch) && rank > 0 &&
          (old.entries[rank].role & RowMark::GOAL) != 0;
@@ -455,7 +460,7 @@ void Installer::installSlot(const Installation& installation, uint16_t slot) {
   Row row = rowOf(installation, slot);
   keepLeader(view_, &row, old, before, isContiguous(before, installation.epoch));
   const SlotArrival arrival = arrivalOf(installation, old, row);
-  const bool isHanded = wasHandedUnnoticed(view_, old, before, arrival);
+  const bool isHanded = wasHandedUnnoticed(view_, old, row, before, arrival);
   const SlotMoment after = afterInstall(isHanded ? afterYield(before, arrival.leader, 0) : before, arrival);
   assertInstalled(before, after, arrival);
   noteReign(&row, before, after, old);

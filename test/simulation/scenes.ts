@@ -210,6 +210,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     'found: a read that shares a request at the end of a long tick keeps its deadline',
     () => simulate({ ...seedWorldOf(1_547_090_971), hasDemotions: true }),
   ],
+  [
+    'found: a replica takes no failover to the target of a hand-over for that hand-over',
+    () => simulate({ ...seedWorldOf(1_698_013_642), hasDemotions: true }),
+  ],
   ...FOUND_ORDERS.map((seed): [string, Scene] => [
     `found: order, seed ${seed}`,
     () => simulateOrder(orderPlotOf(seed)),
