@@ -267,7 +267,17 @@ function hasOtherMemory({ alive, members }: Known, name: string): boolean {
 function isRestored(known: Known, name: string): boolean {
   const { epoch } = known.topology.current;
   const record = known.alive.get(name);
-  return record?.epoch === epoch && record.syncedEpoch === epoch && !hasOtherMemory(known, name);
+  const isInSync = record?.epoch === epoch && record.syncedEpoch === epoch;
+  return isInSync && !hasOtherMemory(known, name) && !isCongested(known, name);
+}
+
+const CONGESTED_MS = 1_000;
+
+/** Such a member would take its slots over behind its backlog. One slow link may be the fault of its other end. */
+function isCongested({ alive }: Known, name: string): boolean {
+  if (alive.get(name)?.isLagging !== true) return false;
+  const delays = [...alive.values()].flatMap(({ vitals }) => vitals?.delays ?? []);
+  return delays.filter(({ peer, ms }) => peer === name && ms >= CONGESTED_MS).length > 1;
 }
 
 /** Updates the record of a member with another memory. One that takes no part yet has no copies to lose. */

@@ -53,6 +53,7 @@ const DRAWN = {
   '200 ms late, a graceful stop lets the hand-over end': 2_028_553_306,
   '200 ms late, conditional sets at quorum and all share a request': 1_547_091_056,
   '200 ms late, a write gets the vote of its next leader before the next epoch': 1_655_404_544,
+  'capped inbound, a restarted node takes no slots over behind its backlog': 1_698_013_586,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [
