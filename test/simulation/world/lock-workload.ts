@@ -4,6 +4,9 @@
  * The last client takes locks without LOCK and UNLOCK. check/locks.ts judges them all.
  */
 import type { HeldLock, Henge, HengeError } from '../../../src/client/index.js';
+import { lockKeyOf } from '../../../src/client/locks/store.js';
+import { slotOf } from '../../../src/ring/index.js';
+import { checkCopies } from '../check/copies.js';
 import type { LockCall } from '../check/locks.js';
 import { SimClient } from './client.js';
 import { keyOf } from './keys.js';
@@ -109,6 +112,7 @@ export class LockWorkload {
     world.sometimes(isShared, 'a lock passed on while its holder stood still');
     Object.assign(call, { token, paused, grantedMs: world.schedule.nowMs });
     world.note(`${client.name} holds ${call.name} with ${token}`);
+    this.#checkCopies(call, token);
     signal.addEventListener('abort', () => {
       call.abortedMs = world.schedule.nowMs;
       world.note(`${client.name} ends ${call.name}: ${signal.reason.message}`);
@@ -118,6 +122,15 @@ export class LockWorkload {
     for (let leftMs = holdMs; leftMs > 0 && !this.#isStopped; leftMs -= SHORT_MS_MAX) {
       await sleep(Math.min(leftMs, SHORT_MS_MAX));
     }
+  }
+
+  /** A granted lock is on a quorum of its copies. After a fault it may have expired before its holder runs. */
+  #checkCopies({ name, beganMs }: LockCall, version: string): void {
+    const { world } = this;
+    if (!world.isQuiet || world.options.isFull || !world.keptMemoriesSince(beganMs) || world.isSomebodyDown()) return;
+    const key = lockKeyOf(name);
+    for (const complaint of checkCopies(world, { key, slot: slotOf(key), version, level: 'quorum', beganMs }))
+      world.violation(complaint);
   }
 
   /** Cuts what the nodes send, or both directions. With the first, renewals still run. */
