@@ -239,7 +239,7 @@ interface Carrier {
   report(key: Key, purpose: number, reads: number): void;
 }
 
-/** What is true of few calls. */
+/** Flags that few calls have. */
 export const Mark = {
   /** The deadline counts from the end of a long tick, which uses up one of the turns that a call may be late. */
   POSTPONED: 1,
