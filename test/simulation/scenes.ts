@@ -214,6 +214,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     'found: a replica takes no failover to the target of a hand-over for that hand-over',
     () => simulate({ ...seedWorldOf(1_698_013_642), hasDemotions: true }),
   ],
+  [
+    'found: requests that a peer refuses together lengthen its pause once',
+    () => simulate({ ...seedWorldOf(167_332_536), hasDemotions: true }),
+  ],
   ...FOUND_ORDERS.map((seed): [string, Scene] => [
     `found: order, seed ${seed}`,
     () => simulateOrder(orderPlotOf(seed)),

@@ -59,8 +59,7 @@ export class Fetches {
 
   /** Asks for those of the slots that are not under way, unless the peer has a pause or no link. */
   ask(number: number, request: PullRequest): void {
-    const isPaused = this.env.monoMs() < (this.#pauses.get(number)?.untilMs ?? 0);
-    if (isPaused || this.peers.linkTo(number) === undefined) return;
+    if (this.#isPaused(number) || this.peers.linkTo(number) === undefined) return;
     const asked = [...this.#underWay].filter((fetch) => fetch.number === number && fetch.epoch === request.epoch);
     const slots = asked.reduce((left, fetch) => withoutBits(left, fetch.slots), request.slots);
     if (isNoSlot(slots)) return;
@@ -75,8 +74,13 @@ export class Fetches {
     });
   }
 
+  #isPaused(number: number): boolean {
+    return this.env.monoMs() < (this.#pauses.get(number)?.untilMs ?? 0);
+  }
+
+  /** Requests that are refused together count as one failure. */
   #pause({ number, epoch }: Fetch): void {
-    if (epoch !== this.env.arena.epoch()) return;
+    if (epoch !== this.env.arena.epoch() || this.#isPaused(number)) return;
     const failures = this.#pauses.get(number)?.failures ?? 0;
     const pauseMs = backoffMs(failures, RETRY);
     this.#pauses.set(number, { failures: failures + 1, untilMs: this.env.monoMs() + pauseMs });
