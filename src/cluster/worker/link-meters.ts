@@ -17,7 +17,7 @@ interface Measured {
   readonly meter: LinkMeter;
   readonly health: LinkHealth;
   readonly isUnheard: boolean;
-  /** When the link was last seen slow. */
+  /** When the link was last seen slow, in either direction. */
   readonly slowAtMs: number;
 }
 
@@ -83,9 +83,11 @@ export class LinkMeters {
       meter.look(reading, native.peerNews(number).heardAtMs, nowMs);
       const isUnheard = meter.unheardMs >= silentMsMax;
       if (isUnheard && !wasUnheard) this.#detach(number);
-      isLagging ||= reading.isAhead && !isUnheard;
+      // The peer's writes come on its own connection, which can have a backlog while this node's has none.
+      const hasBacklog = reading.isAhead && !isUnheard;
+      isLagging ||= hasBacklog;
       const health = meter.health(name, silentMsMax);
-      peers.set(number, { meter, health, isUnheard, slowAtMs: health.state === 'slow' ? nowMs : slowAtMs });
+      peers.set(number, { meter, health, isUnheard, slowAtMs: hasBacklog || health.state === 'slow' ? nowMs : slowAtMs });
     }
     this.#peers = peers;
     this.#laggingLooks = isLagging ? this.#laggingLooks + 1 : 0;

@@ -54,6 +54,7 @@ const DRAWN = {
   '200 ms late, conditional sets at quorum and all share a request': 1_547_091_056,
   '200 ms late, a write gets the vote of its next leader before the next epoch': 1_655_404_544,
   'capped inbound, a restarted node takes no slots over behind its backlog': 1_698_013_586,
+  'capped outbound, a returning node waits for the backlog of its former leader': 167_332_188,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [

@@ -206,7 +206,9 @@ export class Story {
 
   #isOtherReturning(): boolean {
     const { stage } = this;
-    const isReturning = (node: SimNode): boolean => stage.memberOf(node)?.state === 'returning' || node.isTakingOver();
+    // A node begins its take-over when it hears of the epoch that ends its return.
+    const isReturning = (node: SimNode): boolean =>
+      stage.memberOf(node)?.state === 'returning' || node.seesItselfReturning() || node.isTakingOver();
     return stage.world.nodes.some((node) => node !== this.#victim && isReturning(node));
   }
 

@@ -349,6 +349,11 @@ export class SimNode implements Machine {
     return !statesOf(worker.native).some((state) => waits.includes(state));
   }
 
+  seesItselfReturning(): boolean {
+    const members = this.workers.flatMap(({ core }) => core.topology?.members ?? []);
+    return members.some(({ name, state }) => name === this.name && state === 'returning');
+  }
+
   isTakingOver(): boolean {
     return this.states().includes(SlotState.TAKING_OVER);
   }
