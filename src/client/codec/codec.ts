@@ -240,10 +240,16 @@ export function decodeBigint(bytes: Buffer, from: number, to: number): bigint {
  */
 export function decodeInteger(bytes: Buffer, from: number, to: number): number | bigint {
   if (to - from !== INTEGER_BYTES) return decodeBigint(bytes, from, to);
-  const high = bytes.readInt32LE(from + 4);
-  const number = high * 2 ** 32 + bytes.readUInt32LE(from);
+  const number = int32At(bytes, from + 4) * 2 ** 32 + (int32At(bytes, from) >>> 0);
   return Number.isSafeInteger(number) ? number : decodeBigint(bytes, from, to);
 }
+
+/** Hot path: without the checks of `readInt32LE`. */
+const int32At = (bytes: Buffer, at: number): number =>
+  (bytes[at] as number) |
+  ((bytes[at + 1] as number) << 8) |
+  ((bytes[at + 2] as number) << 16) |
+  ((bytes[at + 3] as number) << 24);
 
 function copyOf(bytes: Buffer, from: number, to: number): Buffer {
   const copy = Buffer.allocUnsafe(to - from);

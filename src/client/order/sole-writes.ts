@@ -21,7 +21,7 @@ export class SoleWrites {
     // See PendingCalls.rejuvenate.
     this.#tracked = (this.#tracked + 1) % GROUPS;
     if (this.#tracked === 0) this.byGroup = this.byGroup.slice();
-    return new SoleWrite(this, group, typeof draft.key === 'string' ? draft.key : undefined, signatureOf(draft));
+    return new SoleWrite(this, group, draft);
   }
 
   enqueueAll(): void {
@@ -29,23 +29,29 @@ export class SoleWrites {
   }
 }
 
+/** Hot path: each field is stored once, as in Call. */
 class SoleWrite implements CallTracker {
-  #call: Call | undefined;
-
+  declare private call: Call | undefined;
+  declare private readonly writes: SoleWrites;
+  declare private readonly group: number;
   /** A key that is bytes may have changed, and is read from the frame. */
-  constructor(
-    private readonly writes: SoleWrites,
-    private readonly group: number,
-    private readonly key: string | undefined,
-    private readonly signature: number,
-  ) {}
+  declare private readonly key: string | undefined;
+  declare private readonly signature: number;
+
+  constructor(writes: SoleWrites, group: number, draft: Draft) {
+    this.call = undefined;
+    this.writes = writes;
+    this.group = group;
+    this.key = typeof draft.key === 'string' ? draft.key : undefined;
+    this.signature = signatureOf(draft);
+  }
 
   get isInTheWay(): boolean {
     return false;
   }
 
   attach(call: Call): void {
-    this.#call = call;
+    this.call = call;
     this.writes.byGroup[this.group] = this;
     this.writes.count++;
   }
@@ -60,25 +66,25 @@ class SoleWrite implements CallTracker {
 
   succeeded(value: unknown): unknown {
     if (value instanceof Promise) return this.enqueue().succeeded(value);
-    this.#vacate();
+    this.vacate();
     return value;
   }
 
   failed(): void {
-    this.#vacate();
+    this.vacate();
   }
 
   enqueue(): StartedWrite {
-    const call = this.#call as Call;
+    const call = this.call as Call;
     // Every call that will meet it is a later one.
     const write = this.writes.table.add(this.key ?? call.key).add(this.signature, 0);
     write.attach(call);
     call.tracker = write;
-    this.#vacate();
+    this.vacate();
     return write;
   }
 
-  #vacate(): void {
+  private vacate(): void {
     this.writes.byGroup[this.group] = undefined;
     this.writes.count--;
   }

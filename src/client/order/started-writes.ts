@@ -26,29 +26,32 @@ export function isBlind({ opcode, flags, answer }: Record<'opcode' | 'flags' | '
 export const signatureOf = ({ flags, opcode, encoding, answer }: Draft): number =>
   flags | (opcode << 8) | (encoding << 16) | (answer << 24);
 
+/** Hot path of a hot key: each field is stored once, as in Call. */
 export class StartedWrite implements CallTracker {
   /** `returned`: it did not run, and pauses. `parked`: it waits for others. `running`: it takes several requests. */
   state: 'sent' | 'returned' | 'parked' | 'running' | 'ended' = 'running';
-  previous: StartedWrite | undefined;
+  declare previous: StartedWrite | undefined;
   next: StartedWrite | undefined = undefined;
   call: Call | undefined = undefined;
   /** Sends a parked write. */
   resume: (() => void) | undefined = undefined;
   isUpload = false;
   /** It is blind, and its result is known without a response: that of a delete from the write before it. */
-  readonly mayBeSuperseded: boolean;
-  readonly result: boolean | undefined;
+  declare readonly mayBeSuperseded: boolean;
+  declare readonly result: boolean | undefined;
   /** Counts the key's writes. The items of a bulk call share their `sequence`. */
-  readonly position: number;
-  readonly isBlind: boolean;
+  declare readonly position: number;
+  declare readonly isBlind: boolean;
   /** See Steps.madeAs. */
-  madeAs: number;
+  declare madeAs: number;
+  declare readonly signature: number;
+  declare readonly sequence: number;
+  declare private readonly writes: StartedWrites;
 
-  constructor(
-    private readonly writes: StartedWrites,
-    readonly signature: number,
-    readonly sequence: number,
-  ) {
+  constructor(writes: StartedWrites, signature: number, sequence: number) {
+    this.writes = writes;
+    this.signature = signature;
+    this.sequence = sequence;
     const previous = writes.last;
     const opcode = (signature >> 8) & 0xff;
     const isSet = opcode === Opcode.SET;

@@ -41,6 +41,9 @@ interface CountedOptions extends ReadOptions {
   readonly stale?: boolean | undefined;
 }
 
+/** V8 records each store of a new key or value into an old object, so a draft is replaced before it grows old. */
+const DRAFT_USES_MAX = 512;
+
 export class Requests {
   readonly #queues: KeyQueues;
   readonly #settings: CallDefaults;
@@ -51,7 +54,8 @@ export class Requests {
   readonly #prefix: string;
   /** The requests belong to a call that runs alone on its key. */
   readonly #areSteps: boolean;
-  readonly #draft = new Draft();
+  #draft = new Draft();
+  #draftUses = 0;
 
   constructor({ settings, queues, near, opener }: RequestParts, flights: Outdated, prefix: string, areSteps = false) {
     this.#areSteps = areSteps;
@@ -66,6 +70,7 @@ export class Requests {
   /** Begins a request. Hot path: fields of one object are set. */
   #begin(opcode: number, key: Key, options: CallOptions | undefined, names?: object): Draft {
     checkKey(key);
+    if (++this.#draftUses === DRAFT_USES_MAX) [this.#draft, this.#draftUses] = [new Draft(), 0];
     const draft = this.#draft;
     draft.opcode = opcode;
     draft.key = this.#prefix === '' ? key : joinKeys(this.#prefix, key);

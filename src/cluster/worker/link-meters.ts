@@ -87,7 +87,12 @@ export class LinkMeters {
       const hasBacklog = reading.isAhead && !isUnheard;
       isLagging ||= hasBacklog;
       const health = meter.health(name, silentMsMax);
-      peers.set(number, { meter, health, isUnheard, slowAtMs: hasBacklog || health.state === 'slow' ? nowMs : slowAtMs });
+      peers.set(number, {
+        meter,
+        health,
+        isUnheard,
+        slowAtMs: hasBacklog || health.state === 'slow' ? nowMs : slowAtMs,
+      });
     }
     this.#peers = peers;
     this.#laggingLooks = isLagging ? this.#laggingLooks + 1 : 0;
