@@ -57,13 +57,11 @@ export async function raceApps(context: CompareContext, { form, copies }: Stage,
   const isDeployed = form === 'deployed';
   const label = isDeployed ? `${order.label}, deployed` : order.label;
   const loop = { durationMs: size.roundMs, inFlight };
-  const warm = ({ contender, run }: Runner): Promise<void> => {
-    context.progress(`${label}: warm-up, ${contender.name}`);
-    return warmUp(size.warmUpCalls, () => run(loop));
-  };
+  context.progress(`${label}: warm-up`);
+  const warmUps = runners.map((runner) => () => runner.run(loop));
   // Deployed calls spend much of their time on the network, so the sides can share the cores meanwhile.
-  if (isDeployed && noun === 'call') await Promise.all(runners.map(warm));
-  else for (const runner of runners) await warm(runner);
+  if (isDeployed && noun === 'call') await Promise.all(warmUps.map((round) => warmUp(size.warmUpCalls, round)));
+  else await warmUp(size.warmUpCalls, ...warmUps);
   const figures: Figure<Round>[] = [
     {
       metric: 'rate',

@@ -79,6 +79,16 @@ test.each([
   expect(round).toHaveBeenCalledTimes(rounds);
 });
 
+test('no side stands idle while another one warms up', async () => {
+  const order: number[] = [];
+  const side = (calls: number) => async () => {
+    order.push(calls);
+    return { calls };
+  };
+  await warmUp(1_000, side(1_000), side(500));
+  expect(order).toEqual([1_000, 500, 1_000, 500]);
+});
+
 describe('the conditions', () => {
   test.each([
     ['3', 3, { servers: [3], load: [3] }],
