@@ -194,6 +194,9 @@ function nextEpoch(known: Known, dead: readonly string[], nowMs: number): EpochR
     return awayMs(name) >= (hasKeptMemory ? known.rejoinWindowMs : known.graceMs);
   };
   const isGivenUp = (name: string): boolean => {
+    // Replicas take a copy that leaves their set during a change for a planned one (rule 12), unless it was away.
+    const isHolder = current.base.some((member) => member.name === name) && !current.away.includes(name);
+    if (current.next !== undefined && isHolder) return false;
     if (known.members.get(name)?.wanted === 'gone') return true;
     // A member that is still stopping answers the nodes that take over from it, and may be this one.
     if (known.alive.get(name)?.isResting === true || !isOverdue(name)) return false;

@@ -365,6 +365,13 @@ describe('a member that does not return', () => {
     expect(published({ names: 'abc', epoch: away, removed: 'c' })).toBe('8 away: returning: gone:c');
   });
 
+  test('is away for an epoch before it is counted out during a change, which would look like a hand-over', () => {
+    const next = known({ names: 'ab' }).topology.current.base;
+    const dead: Situation = { names: 'abc', removed: 'c', lapsedForMs: { c: 1 }, probed: { c: 'refused' } };
+    expect(published({ ...dead, epoch: { next } })).toBe('8 away:c returning:');
+    expect(published({ ...dead, epoch: { next, ...away } })).toBe('8 away: returning: gone:c');
+  });
+
   test('is counted out later if it may have the only copy, while stand-ins are filled', () => {
     const doubtful: Situation = { names: 'abc', epoch: away, possibleLossSlots: 3 };
     expect(published({ ...doubtful, awayForMs: { c: GRACE_MS } })).toBe('8 away:c returning: filling');
