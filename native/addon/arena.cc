@@ -6,6 +6,7 @@
 #include "../commands/redis/refusal_counts.h"
 #include "../migrations/migrate.h"
 #include "../replication/installer.h"
+#include "../store/machine_time.h"
 #include "classes.h"
 #include "invoke.h"
 
@@ -60,6 +61,10 @@ napi_value memory(const Call& call, ArenaBox& box) {
 }
 
 napi_value worker(const Call& call, ArenaBox& box) { return makeWorker(call.env(), box.memory()); }
+
+napi_value storeAheadMs(const Call& call, ArenaBox& box) {
+  return makeValue(call.env(), MachineTime(box.memory()->view()).storeAheadMs());
+}
 
 napi_value resumeSlots(const Call& call, ArenaBox& box) {
   return invoke<bool>(call, [&](bool isWhole) { resume(*box.memory(), isWhole); });
@@ -300,6 +305,7 @@ void defineArena(napi_env env, napi_value exports) {
                {"isFenced", open<memory<&Memory::isFenced>>},
                {"epoch", open<memory<&Memory::epoch>>},
                {"usedAtMs", open<memory<&Memory::usedAtMs>>},
+               {"storeAheadMs", open<storeAheadMs>},
                {"stats", open<stats>},
                {"requests", open<total<&Counters::requests>>},
                {"evictions", open<total<&Counters::evictions>>},

@@ -1,5 +1,6 @@
 #include "read_counter.h"
 
+#include "../store/machine_time.h"
 #include "../store/reserved.h"
 #include "../store/wrapped.h"
 
@@ -60,7 +61,8 @@ void ReadCounter::countOther(const Operation& operation, const Answer& answer, s
   // getOrSet asks for the lease, and reports a stale value that it cannot use.
   const bool takesStale = purpose == Purpose::APP_STALE || (operation.flags & protocol::RequestFlag::LEASE) != 0 ||
                           (operation.encoding & Purpose::SHARED_STALE) == Purpose::SHARED_STALE;
-  if (!takesStale && inner.isStale(now())) return countMiss(operation, Cause::EXPIRED);
+  if (!takesStale && inner.isStale(freshnessClockMs(store_.view(), inner.encoding)))
+    return countMiss(operation, Cause::EXPIRED);
   const bool isUnjudged = purpose == Purpose::UNSAID && answer.encoding == protocol::Encoding::TAGGED;
   countHit(operation, answer.valueBytes + inner.chunkedBytes(), isUnjudged ? ReadOutcome::UNJUDGED : ReadOutcome::HIT);
 }

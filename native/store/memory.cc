@@ -15,6 +15,7 @@
 
 #include "format.h"
 #include "index.h"
+#include "machine_time.h"
 #include "pool.h"
 #include "protection.h"
 #include "retention.h"
@@ -330,7 +331,7 @@ void Memory::slewClock(const View& view) {
   if (mono < lastMs + SLEW_MS_MIN) return;
   if (!view.header->slewedAtMs.compare_exchange_strong(lastMs, mono)) return;
   const int64_t offset = view.header->clockOffsetMs.load(std::memory_order_relaxed);
-  const int64_t stepMax = static_cast<int64_t>(mono - lastMs) / 10;
+  const int64_t stepMax = static_cast<int64_t>(mono - lastMs) / SLEW_DIVISOR;
   const int64_t behindMs = static_cast<int64_t>(wallMs(view) - mono) - offset;
   view.header->clockOffsetMs.store(offset + std::clamp(behindMs, -stepMax, stepMax), std::memory_order_relaxed);
 }

@@ -5,9 +5,11 @@ import type { Version } from './version.js';
 /** The most keys of one question. Each takes the engine's lock once. */
 export const EXPLAINED_KEYS_MAX = 64;
 
-/** Times are milliseconds since 1970. */
+/** Times are milliseconds since 1970, by the clock of the node's machine. */
 export interface KeyFacts {
   readonly nowMs: number;
+  /** How far the times in the node's versions are ahead of that clock, after it has jumped. */
+  readonly storeAheadMs?: number;
   /** `filling`: the copy may lack items. `none`: the node has no copy, but may remember one. */
   readonly role: 'leader' | 'replica' | 'filling' | 'none';
   /** Of the item, or the last one that is remembered. */

@@ -8,6 +8,7 @@
  * Demotion and lag are never reasons. A demoted node would hold up a rolling update, and all nodes can lag at once.
  */
 import { CLOCK_OFF_MS, type LossSummary, type TopologyMember } from '../cluster/index.js';
+import { duration } from '../formats/wording.js';
 import { standingOf } from '../ring/index.js';
 import { FAILING_CALLS, type FailingKind } from './failing-calls.js';
 import { ignoredText } from './quotas.js';
@@ -38,6 +39,8 @@ export interface NodeFacts {
   readonly isClockOff: boolean;
   /** By how much other machines' clocks are ahead of this one's. */
   readonly peerClocksAheadMs: readonly number[];
+  /** By how much the store's clock is ahead of this machine's. */
+  readonly storeAheadMs?: number;
   /** Why members cannot be reached from here. */
   readonly brokenLinks: readonly string[];
   /** Live members that run no scripts, although this node does. */
@@ -183,8 +186,22 @@ const WARNINGS: Rules = {
     'the clocks of this machine and of another node are far apart: set them right (see: henge status)',
     ({ peerClocksAheadMs }) => peerClocksAheadMs.some((aheadMs) => Math.abs(aheadMs) > CLOCK_OFF_MS),
   ],
+  'clock-jumped': [
+    ({ storeAheadMs = 0 }) => jumpText(storeAheadMs),
+    ({ storeAheadMs = 0 }) => Math.abs(storeAheadMs) > CLOCK_OFF_MS,
+  ],
   'broken-link': [({ brokenLinks }) => brokenLinks.join('; '), ({ brokenLinks }) => brokenLinks.length > 0],
 };
+
+/** The store's clock makes up one millisecond in so many (native/store/machine_time.h). */
+const SLEW_DIVISOR = 10;
+
+function jumpText(storeAheadMs: number): string {
+  const gapMs = Math.abs(storeAheadMs);
+  const [way, gap, end] = storeAheadMs > 0 ? ['back', 'ahead', 'late'] : ['forward', 'behind', 'early'];
+  const cause = `the clock of this machine was set ${way}, and the node's own is still ${duration(gapMs)} ${gap}`;
+  return `${cause}: TTLs end about 10 % ${end} for another ${duration(gapMs * SLEW_DIVISOR)}`;
+}
 
 export function examine(facts: NodeFacts): HealthReport {
   const found = (rules: Rules): readonly Finding[] =>

@@ -430,6 +430,8 @@ export interface NativeArena extends NativeQuotas, NativeRefusedCommands {
    */
   resume(isWhole: boolean): void;
   epoch(): number;
+  /** How far the store's clock is ahead of the machine's, after that has jumped. Otherwise 0. */
+  storeAheadMs(): number;
   /** When the memory was last in use, by its own clock. Never goes back, except in an older copy of a file. */
   usedAtMs(): number;
   /** Sets the most bytes that clients may protect from eviction, up to half of the memory. */

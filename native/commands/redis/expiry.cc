@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "../../store/machine_time.h"
+
 namespace henge::redis {
 
 namespace {
@@ -48,10 +50,11 @@ std::optional<TimeUnit> unitOf(std::string_view option) {
   return std::nullopt;
 }
 
-std::optional<int64_t> momentOf(int64_t number, TimeUnit unit, uint64_t nowMs) {
+std::optional<int64_t> momentOf(int64_t number, TimeUnit unit, const Transaction& keys) {
   int64_t moment = 0;
   if (__builtin_mul_overflow(number, unit.ms, &moment)) return std::nullopt;
-  if (!unit.isAbsolute && __builtin_add_overflow(moment, static_cast<int64_t>(nowMs), &moment)) return std::nullopt;
+  if (unit.isAbsolute) return MachineTime(keys.view()).toStore(moment);
+  if (__builtin_add_overflow(moment, static_cast<int64_t>(keys.nowMs()), &moment)) return std::nullopt;
   return moment;
 }
 
@@ -68,7 +71,7 @@ void expire(Transaction& keys, const Words& words, Results results) {
   if (const std::string error = conditions.read(words); !error.empty()) return results.error(error);
   int64_t number = 0;
   if (!readInteger(words[2], &number)) return results.error(Error::NOT_INTEGER);
-  const std::optional<int64_t> moment = momentOf(number, unitOfCommand(words[0]), keys.nowMs());
+  const std::optional<int64_t> moment = momentOf(number, unitOfCommand(words[0]), keys);
   if (!moment) return results.error(invalidExpiry(words[0]));
   const Held& held = keys.peek(words[1]);
   const bool isAllowed = held.exists() && conditions.allow(*moment, held.expiresAt);
@@ -81,7 +84,8 @@ void timeToLive(Transaction& keys, const Words& words, Results results) {
   if (!held.exists()) return results.integer(-2);
   if (held.expiresAt == 0) return results.integer(-1);
   const TimeUnit unit = unitOfCommand(words[0]);
-  const auto ms = static_cast<int64_t>(held.expiresAt - (unit.isAbsolute ? 0 : keys.nowMs()));
+  const int64_t ms = unit.isAbsolute ? MachineTime(keys.view()).fromStore(static_cast<int64_t>(held.expiresAt))
+                                     : static_cast<int64_t>(held.expiresAt - keys.nowMs());
   results.integer((ms + unit.ms / 2) / unit.ms);
 }
 

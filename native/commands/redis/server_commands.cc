@@ -59,7 +59,7 @@ void describeServer(const Node& node, Info* info) {
   for (const auto& [name, value] : node.settings.facts) info->add(name, value);
   uint64_t startedAtMs = 0;
   if (!readCursor(valueOf(node.settings.facts, "started_at_ms"), &startedAtMs)) return;
-  const uint64_t seconds = (std::max(wallMs(node.worker.view()), startedAtMs) - startedAtMs) / 1000;
+  const uint64_t seconds = (std::max(steadyMs(node.worker.view()), startedAtMs) - startedAtMs) / 1000;
   info->add("uptime_in_seconds", seconds);
   info->add("uptime_in_days", seconds / DAY_SECONDS);
 }
@@ -112,7 +112,7 @@ void describeCommand(const Command* command, Results results) {
 }  // namespace
 
 void planTime(Call& call) {
-  const uint64_t nowMs = call.node.worker.clockMs();
+  const uint64_t nowMs = wallMs(call.node.worker.view());
   Results results = call.results();
   results.array(2);
   results.bytes(std::to_string(nowMs / 1000));

@@ -78,12 +78,12 @@ struct Options {
   }
 
   // *expiresAt is 0 without a time. False: it gave an error.
-  bool readExpiry(std::string_view command, uint64_t nowMs, uint64_t* expiresAt, Results results) const {
+  bool readExpiry(std::string_view command, const Transaction& keys, uint64_t* expiresAt, Results results) const {
     const std::optional<TimeUnit> unit = unitOf(expiry);
     if (!unit) return true;
     int64_t number = 0;
     const bool isInteger = readInteger(time, &number);
-    const std::optional<int64_t> moment = number > 0 ? momentOf(number, *unit, nowMs) : std::nullopt;
+    const std::optional<int64_t> moment = number > 0 ? momentOf(number, *unit, keys) : std::nullopt;
     if (isInteger && moment) *expiresAt = storable(*moment);
     else results.error(isInteger ? invalidExpiry(command) : std::string(Error::NOT_INTEGER));
     return *expiresAt != 0;
@@ -101,7 +101,7 @@ std::optional<bool> holds(Transaction& keys, std::string_view key, const Options
 
 void setWith(Transaction& keys, const Words& words, std::string_view value, const Options& options, Results results) {
   Held held = stringOf(value);
-  if (!options.readExpiry(words[0], keys.nowMs(), &held.expiresAt, results)) return;
+  if (!options.readExpiry(words[0], keys, &held.expiresAt, results)) return;
   if (options.wantsOld && giveString(keys, words[1], results) == nullptr) return;
   const std::optional<bool> isMet = holds(keys, words[1], options, results);
   if (!isMet) return;
@@ -158,7 +158,7 @@ void getEx(Transaction& keys, const Words& words, Results results) {
   if (held == nullptr) return;
   if (!held->exists()) return results.nil();
   uint64_t expiresAt = 0;
-  if (!options.readExpiry(words[0], keys.nowMs(), &expiresAt, results)) return;
+  if (!options.readExpiry(words[0], keys, &expiresAt, results)) return;
   results.bytes(held->bytes);
   if (expiresAt != 0 || (!options.expiry.empty() && held->expiresAt != 0)) keys.expire(words[1], expiresAt);
 }

@@ -244,7 +244,7 @@ std::optional<Status> TaskRunner::runDirectly(Operation* operation) {
   if (isPassing(met.status)) return met.status;
   Digits digits;
   const std::optional<Part> result =
-      resultOf(*operation, met, {value_.get(), met.valueBytes}, worker_.store().chunkMs(), &digits);
+      resultOf(*operation, met, {value_.get(), met.valueBytes}, worker_.view(), &digits);
   if (!result) return std::nullopt;
   Results(outcomes_, &budget_).add(*result);
   return Status::OK;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "../../store/machine_time.h"
 #include "refusal_reasons.h"
 #include "sorted_set_value.h"
 #include "words.h"
@@ -103,7 +104,8 @@ void Transaction::fetch(Key* key, bool wantsValue) {
       copy.seen.exists && !(mayHide && worker_.shared().hides(key->operation.key, copy.encoding, whole));
   if (copy.seen.exists) key->cause = isShown ? Cause::EXPIRED : Cause::INVALIDATED;
   key->memoryBytes = copy.memoryBytes;
-  const Visible visible = isShown ? visibleOf(copy.encoding, copy.value, nowMs(), &digits) : Visible();
+  const uint64_t machineMs = freshnessClockMs(view(), copy.encoding);
+  const Visible visible = isShown ? visibleOf(copy.encoding, copy.value, machineMs, &digits) : Visible();
   Held& held = key->held;
   if (!key->isKnown && visible.type != Type::NONE)
     held = {visible.type, visible.encoding, copy.expiresAt, copy.isProtected, {}, 0};

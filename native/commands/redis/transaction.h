@@ -44,6 +44,7 @@ class Transaction {
 
   // The time of its beginning.
   uint64_t nowMs() const { return nowMs_; }
+  const View& view() const { return worker_.view(); }
   uint16_t slot() const { return slot_; }
   size_t valueBytesMax() const { return worker_.view().valueBytesMax; }
   // Seeded, so clients cannot choose names that collide.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "../../store/machine_time.h"
 #include "../../store/visit.h"
 #include "../rights.h"
 #include "databases.h"
@@ -150,7 +151,8 @@ class Scan {
     const auto headBytes = static_cast<uint32_t>(std::min<size_t>(record.valueBytes(), sizeof head));
     record.copy(record.keyBytes(), headBytes, head);
     Digits digits;
-    const Type type = visibleOf(record.encoding(), {head, headBytes}, store_.chunkMs(), &digits).type;
+    const uint64_t machineMs = freshnessClockMs(store_.view(), record.encoding());
+    const Type type = visibleOf(record.encoding(), {head, headBytes}, machineMs, &digits).type;
     if (type == Type::NONE || (!words_[6].empty() && words_[6] != nameOf(type))) return;
     stored_.resize(record.keyBytes());
     record.copy(0, record.keyBytes(), stored_.data());

@@ -290,7 +290,7 @@ bool RedisRequests::runDirectly(size_t index, uint8_t version) {
   parts_.executor.run(&operation, {}, value, &answer);
   redis::Digits digits;
   const std::optional<redis::Part> result =
-      redis::resultOf(operation, answer, {value, answer.valueBytes}, worker_.store().chunkMs(), &digits);
+      redis::resultOf(operation, answer, {value, answer.valueBytes}, worker_.view(), &digits);
   if (!result) return false;
   results_[index] = result->kind;
   chunk_.budget.spendRequest(operation.key.size() + operation.value.size() + answer.valueBytes);

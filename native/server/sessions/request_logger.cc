@@ -38,7 +38,7 @@ void RequestLogger::log(Connection& connection, const Ended& request, uint64_t t
   const bool isMonitored = filters_.isMonitored(nowMs) && filters_.isMonitored(key, nowMs);
   if (!isMonitored && !isSlow(tookNs)) return;
   RequestLine line = {};
-  line.atMs = nowMs;
+  line.atMs = wallMs(store_.view());
   line.microseconds = static_cast<uint32_t>(std::min<uint64_t>(tookNs / 1'000, UINT32_MAX));
   line.keyBytes = static_cast<uint32_t>(request.keyBytes - skipped);
   line.command.set(request.command);

@@ -47,8 +47,9 @@ function refillOf(group: NodeFacts | undefined, clock: NodeFacts | undefined): M
 
 /** A removal of the marker from before the value's moment is not what ended the value. */
 function endOf(ofMarker: readonly NodeFacts[], moment: string): Omit<ExplainedTag, 'tag'> {
-  const removal = decidingCopy(ofMarker)?.removal ?? lastToRemove(ofMarker)?.removal;
-  const momentMs = Number.parseInt(moment.slice(8, 20), 16);
+  const deciding = decidingCopy(ofMarker);
+  const { removal, storeAheadMs = 0 } = (deciding?.removal ? deciding : lastToRemove(ofMarker)) ?? {};
+  const momentMs = Number.parseInt(moment.slice(8, 20), 16) - storeAheadMs;
   if (removal === undefined || removal.atMs + SLACK_MS < momentMs) return { reason: 'unknown' };
   return { reason: REASONS[removal.cause] ?? 'unknown', atMs: removal.atMs };
 }

@@ -36,7 +36,7 @@ import { ifLinked } from '../../status/region-warnings.js';
 import type { RegionsStatus } from '../../status/regions.js';
 import type { PeerFigures } from '../../status/reports.js';
 import { changeWarnings, type MemberChange } from '../../status/shrinking.js';
-import { Beat } from '../../system/clock.js';
+import { Beat, monotonicMs } from '../../system/clock.js';
 import { until } from '../../system/until.js';
 import { pidRecordOf } from '../arena/pid-file.js';
 import { ownCredentials } from '../auth/authenticator.js';
@@ -183,7 +183,7 @@ export class Daemon implements NodeState {
         cluster: topology.value.cluster,
         arenaPath: arena.path,
         lossSpool: parts.pidFile.lossSpool,
-        startedAtMs: Date.now(),
+        startedAtMs: monotonicMs(),
         health: health.report,
         topology: this.topology,
         secret,
@@ -254,6 +254,7 @@ export class Daemon implements NodeState {
       isDraining: this.#isStopping || this.#draining !== undefined,
       isAnswering: this.#plane.member.isAnswering && this.#supervisor.readyWorkers > 0,
       isFenced: this.parts.arena.isFenced(),
+      storeAheadMs: this.parts.arena.storeAheadMs(),
       slotsLed: this.#slotsLed,
       membersWithoutScripts: this.parts.config.scripts ? this.#lacking.scripts : [],
       failing: this.#failing.look(performance.now()),

@@ -33,6 +33,7 @@ import {
 import type { HealthReport } from '../../status/health.js';
 import { isRecent } from '../../status/refused-commands.js';
 import { type ControlFrame, type NativeArena, type NativeWorker, SlotState } from '../../store/index.js';
+import { monotonicMs } from '../../system/clock.js';
 import { COMMIT, VERSION } from '../../system/version.js';
 import type { Authenticator } from '../auth/authenticator.js';
 import { clusterIdOf } from '../auth/peer-dial.js';
@@ -260,7 +261,7 @@ export class Control {
       commit: COMMIT,
       epoch: this.arena.epoch(),
       workers: config.workers,
-      uptimeMs: Date.now() - startedAtMs,
+      uptimeMs: Math.round(monotonicMs() - startedAtMs),
       rebalanceBytesPerSecond: config.rebalanceRate,
       reasons: this.health.reasons.map(({ text }) => text),
       warnings: this.health.warnings.map(({ text }) => text),

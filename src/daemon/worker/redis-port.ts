@@ -41,7 +41,7 @@ export class RedisPort {
         process_id: process.ppid,
         run_id: createHash('sha256').update(`${self.name} ${startedAtMs}`).digest('hex').slice(0, 40),
         os: `${type()} ${release()} ${machine()}`,
-        started_at_ms: startedAtMs,
+        started_at_ms: Math.floor(startedAtMs),
       }),
       config: pairs({
         maxmemory: config.memory,

@@ -169,7 +169,7 @@ void Caller::runTask(const Task& task) {
 }
 
 void Caller::giveTime() {
-  if (nowUs_ == 0) nowUs_ = node_.scripts->takeMicrosecond(keys_.nowMs());
+  if (nowUs_ == 0) nowUs_ = node_.scripts->takeMicrosecond(wallMs(keys_.view()));
   Results results(&result_);
   results.array(2);
   results.bytes(std::to_string(nowUs_ / 1'000'000));

@@ -102,7 +102,7 @@ void Scripts::flush() {
   texts_.flushes++;
 }
 
-// The store's clock has only milliseconds, so the machine's counts while the two agree. Each worker has its own
+// `nowMs` may be set by hand, so the real clock's microseconds count only while the two agree. Each worker has its own
 // remainder by the number of workers.
 uint64_t Scripts::takeMicrosecond(uint64_t nowMs) {
   constexpr uint64_t SLACK_US = 1'000'000;

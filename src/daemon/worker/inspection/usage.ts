@@ -3,6 +3,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { z } from 'zod';
 import { byteText } from '../../../protocol/index.js';
 import type { ItemSurvey, NativeUsage, OfId, PastReads } from '../../../store/index.js';
+import { monotonicMs } from '../../../system/clock.js';
 import { LARGEST_MAX, type NodeUsage } from '../../../usage/report.js';
 import { type Answerer, type InspectionParts, listOf, Prefixes, visibleOf } from './question.js';
 
@@ -51,7 +52,7 @@ export function usageAnswerers(parts: InspectionParts): Record<string, Answerer>
         hasQuotas: all.length > 0,
         isPartial: !visible.includes(''),
         stats: arena.stats(),
-        uptimeMs: Date.now() - startedAtMs,
+        uptimeMs: Math.round(monotonicMs() - startedAtMs),
       };
     },
     causes(content, rights) {
