@@ -10,7 +10,13 @@ interface Options extends ClusterOptions {
   readonly acknowledge?: boolean;
 }
 
-const COLUMNS = [{ title: 'time' }, ...numbers('slots'), { title: 'acknowledged' }, { title: 'noticed by' }];
+const COLUMNS = [
+  { title: 'time' },
+  ...numbers('slots'),
+  { title: 'acknowledged' },
+  { title: 'noticed by' },
+  { title: 'copies lost on' },
+];
 
 export function define(command: Command): void {
   command.option('--acknowledge', 'end their warning in henge status, and their alert').addOption(jsonOption());
@@ -21,11 +27,12 @@ async function losses(options: Options): Promise<void> {
   const { incidents, slotsTotal } = await withCluster(options, (cluster) =>
     tellCluster<LossSummary>(cluster, { kind: 'losses', isAcknowledged: options.acknowledge === true }),
   );
-  const rows = incidents.map(({ atMs, slots, isAcknowledged, nodes }) => [
+  const rows = incidents.map(({ atMs, slots, isAcknowledged, nodes, lostOn = [] }) => [
     new Date(atMs).toISOString(),
     count(slots),
     isAcknowledged ? 'yes' : 'no',
     nodes.join(', '),
+    lostOn.join(', ') || 'unknown',
   ]);
   const text = rows.length === 0 ? 'no loss is on record' : table(COLUMNS, rows).join('\n');
   printResult(options, { incidents, slotsTotal }, text);

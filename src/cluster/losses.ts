@@ -13,12 +13,14 @@ const INCIDENT_GAP_MS = 60_000;
 const INCIDENTS_MAX = 16;
 /** Two epochs of the largest cluster. */
 const REPORTS_MAX = 256;
+/** The members of the largest cluster. */
+const NAMES_MAX = 128;
 /** How long `henge status` shows an incident that nobody acknowledges. */
 const SHOWN_MS = 7 * 86_400_000;
 
 /** `slots`: all that this node has reported for this epoch. So a report may be repeated. */
 const LossReport = z.object({ node: z.string(), epoch: z.uint32(), slots: z.int().min(1), atMs: z.int() });
-export type LossReport = Readonly<z.infer<typeof LossReport>> & { readonly doubtful: SlotBits };
+export type LossReport = Readonly<z.infer<typeof LossReport>> & { readonly doubtful: SlotBits } & Pick<Loss, 'lostOn'>;
 
 const Loss = z.object({
   /** The time of its last report. */
@@ -26,6 +28,8 @@ const Loss = z.object({
   slots: z.int(),
   /** The nodes that noticed it. */
   nodes: z.array(z.string()).readonly(),
+  /** The nodes whose copies were lost, as far as they are known. Older releases drop this when they write. */
+  lostOn: z.array(z.string()).readonly().exactOptional(),
   isAcknowledged: z.boolean(),
 });
 export type Loss = Readonly<z.infer<typeof Loss>>;
@@ -46,7 +50,7 @@ export type LossSummary = Omit<LossRecord, 'reports' | 'doubtful'>;
 export const NO_LOSSES: LossRecord = { incidents: [], slotsTotal: 0, reports: [], doubtful: '', counter: 0 };
 
 /** Returns `record` itself if it has the report already. */
-export function withLoss(record: LossRecord, { doubtful, ...report }: LossReport): LossRecord {
+export function withLoss(record: LossRecord, { doubtful, lostOn = [], ...report }: LossReport): LossRecord {
   const { node, epoch, atMs } = report;
   const isSame = (other: typeof report): boolean => other.node === node && other.epoch === epoch;
   if (record.reports.some((other) => isSame(other) && other.slots >= report.slots)) return record;
@@ -62,6 +66,7 @@ export function withLoss(record: LossRecord, { doubtful, ...report }: LossReport
     atMs: Math.max(atMs, before.atMs),
     slots: Math.max(before.slots, Math.min(reported, countSlots(union))),
     nodes: [...new Set(reports.map((other) => other.node))].sort(),
+    lostOn: [...new Set([...(open?.lostOn ?? []), ...lostOn])].sort().slice(0, NAMES_MAX),
     isAcknowledged: false,
   };
   return {

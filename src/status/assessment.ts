@@ -378,8 +378,9 @@ function lossFindings(nodes: readonly Node[]): ClusterFinding[] {
   if (last === undefined) return [];
   const extent = `${count(last.slots)} slots (${percent(last.slots, SLOTS)})`;
   const more = earlier.length > 0 ? `; earlier losses: ${earlier.length}` : '';
+  const where = last.lostOn?.length ? `, with the copies on ${last.lostOn.join(', ')}` : '';
   const time = new Date(last.atMs).toISOString();
-  const text = `acknowledged writes were lost, or may have been, in ${extent} at ${time}${more}`;
+  const text = `acknowledged writes were lost, or may have been, in ${extent} at ${time}${where}${more}`;
   const remedy =
     'Check what apps cannot load again, such as sessions and counters. Then run henge losses --acknowledge.';
   return [{ level: 'warning', code: 'writes-lost', nodes: last.nodes, text, remedy }];

@@ -15,6 +15,9 @@ const connect = (cluster: TestCluster) => Henge.connect({ seeds: cluster.seeds, 
 const lostSlots = async (cluster: TestCluster): Promise<number> =>
   ((await cluster.record('losses')) as LossRecord | undefined)?.slotsTotal ?? 0;
 
+const lostOn = async (cluster: TestCluster) =>
+  ((await cluster.record('losses')) as LossRecord).incidents.at(-1)?.lostOn;
+
 async function filled(names: string, rf: number, hasArenas = false): Promise<TestCluster> {
   const cluster = await new TestCluster({ hasArenas, words: [`--rf=${rf}`] }).bootstrap(names);
   await cluster.isInSync();
@@ -61,6 +64,7 @@ describe('a loss', { timeout: 120_000 }, () => {
     const share = await restart(cluster, some, how);
     expect(share).toBeGreaterThan(0.2);
     await expect.poll(async () => (await lostSlots(cluster)) / SLOTS).toBeCloseTo(share, 1);
+    expect(await lostOn(cluster)).toEqual([...some]);
   });
 
   test.each([
@@ -78,6 +82,7 @@ describe('a loss', { timeout: 120_000 }, () => {
     await cluster.node('b').kill();
     expect(await run(cluster, 'remove', 'b')).toMatchObject({ status: 0 });
     await expect.poll(async () => (await lostSlots(cluster)) / SLOTS).toBeCloseTo(0.5, 1);
+    expect((await run(cluster, 'losses')).stdout).toMatch(/noticed by +copies lost on\n.* a +b\n/);
   });
 
   test('is recorded by the next daemon if an orphaned worker noticed it', async () => {
@@ -102,5 +107,6 @@ describe('a loss', { timeout: 120_000 }, () => {
     expect(await run(cluster, 'status')).toMatchObject({ status: 0, stdout: expect.stringContaining('were lost') });
     await cluster.removeRegistry();
     await expect.poll(() => lostSlots(cluster)).toBe(SLOTS);
+    expect(await lostOn(cluster)).toEqual(['a']);
   });
 });

@@ -56,6 +56,8 @@ export interface Verdict {
   readonly awaitedBefore: number;
   /** Some epoch is open or a gap, whether or not a member can still account for it. */
   readonly lacksWrites: boolean;
+  /** The nodes whose copies of those epochs are missing. */
+  readonly missing: readonly number[];
   /** Items of earlier epochs may be stale; 0: none. */
   readonly staleBefore: number;
   /** No further response can show that they are current. */
@@ -124,6 +126,7 @@ export function judge(evidence: Evidence): Verdict {
       ...open.filter((row) => unheardIn(evidence, row).length > 0).map((row) => row.epoch + 1),
     ),
     lacksWrites,
+    missing: [...gaps, ...open].flatMap((row) => missingIn(evidence, row, false)),
     staleBefore: gapEpoch ?? belowFloor,
     isFinal: gapEpoch === undefined || unheardOf(hasLagged ? [...rows, ...open] : rows).length === 0,
     floorEpoch,

@@ -188,7 +188,8 @@ export class Recovery {
     const unreported = [...losing].filter(({ isReported }) => !isReported);
     for (const inquiry of unreported) inquiry.isReported = true;
     const slots = countSlots(inquiries.bitsOf(unreported));
-    if (slots > 0) this.env.log('writes-lost', { epoch: layout.epoch, slots });
+    const nodeNumbers = [...new Set(unreported.flatMap((inquiry) => inquiries.verdictOf(inquiry).missing))];
+    if (slots > 0) this.env.log('writes-lost', { epoch: layout.epoch, slots, nodeNumbers });
   }
 
   #beginDrop(hidden: readonly Inquiry[]): void {

@@ -2,7 +2,13 @@
 import { appendFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { z } from 'zod';
 
-const SpooledLoss = z.object({ cluster: z.string(), epoch: z.uint32(), slots: z.uint32(), doubtful: z.array(z.int()) });
+const SpooledLoss = z.object({
+  cluster: z.string(),
+  epoch: z.uint32(),
+  slots: z.uint32(),
+  doubtful: z.array(z.int()),
+  nodeNumbers: z.array(z.int()).default([]),
+});
 type SpooledLoss = Readonly<z.infer<typeof SpooledLoss>>;
 
 /** @throws Error if the file cannot be written */

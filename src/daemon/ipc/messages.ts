@@ -35,6 +35,7 @@ export interface WorkerBoot {
   readonly arenaPath: string;
   /** The file for losses that the primary process cannot be told of (loss-spool.ts). */
   readonly lossSpool?: string | undefined;
+  /** By the monotonic clock, so that the uptime outlasts a correction of the machine's. */
   readonly startedAtMs: number;
   /** The node's health, which workers include in their statistics. */
   readonly health: HealthReport;
@@ -119,7 +120,13 @@ export type FromWorker =
   /** From the worker that does the node's background work, every second and when it changes. */
   | ({ readonly kind: 'cluster' } & ClusterReport)
   /** Acknowledged writes of so many slots are lost. They are among `doubtful`, which has a bit for each slot. */
-  | { readonly kind: 'writes-lost'; readonly epoch: number; readonly slots: number; readonly doubtful: number[] }
+  | {
+      readonly kind: 'writes-lost';
+      readonly epoch: number;
+      readonly slots: number;
+      readonly doubtful: number[];
+      readonly nodeNumbers: number[];
+    }
   /** The worker uses this version of the prefixes that other regions follow. */
   | { readonly kind: 'sharing'; readonly counter: number }
   /** A newer topology that the worker learned from another node and has installed. */

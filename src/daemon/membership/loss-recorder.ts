@@ -36,7 +36,14 @@ export interface RecorderParts {
   readonly log: Logger;
 }
 
+interface NoticedLoss extends Pick<LossReport, 'epoch' | 'slots' | 'doubtful'> {
+  /** The nodes whose copies were lost. */
+  readonly nodeNumbers: readonly number[];
+}
+
 export class LossRecorder {
+  /** By node number, which has 16 bits. A member that was given up has left before its loss is noticed. */
+  readonly #formerNames = new Map<number, string>();
   #last: LossReport | undefined;
   #unwritten: readonly LossReport[] = [];
   #writing: Promise<void> | undefined;
@@ -52,11 +59,12 @@ export class LossRecorder {
     return summary.incidents.length === 0 ? undefined : summary;
   }
 
-  record({ epoch, slots, doubtful }: Omit<LossReport, 'node' | 'atMs'>): void {
+  record({ epoch, slots, doubtful, nodeNumbers }: NoticedLoss): void {
     if (slots === 0) return;
-    const before = this.#last?.epoch === epoch ? this.#last : { slots: 0, doubtful };
+    const before = this.#last?.epoch === epoch ? this.#last : { slots: 0, doubtful, lostOn: [] };
+    const lostOn = [...(before.lostOn ?? []), ...nodeNumbers.flatMap((number) => this.#nameOf(number) ?? [])];
     const all = { slots: before.slots + slots, doubtful: eitherBits(before.doubtful, doubtful) };
-    this.#last = { node: this.parts.name, epoch, ...all, atMs: Date.now() };
+    this.#last = { node: this.parts.name, epoch, ...all, lostOn, atMs: Date.now() };
     this.#unwritten = [...this.#unwritten.filter((other) => other.epoch !== epoch), this.#last].slice(-UNWRITTEN_MAX);
     void this.flush();
   }
@@ -81,13 +89,15 @@ export class LossRecorder {
     if (Math.min(view.rf, base.length) > 1 || !base.some((member) => member.name === name)) return;
     const members = view.members.map((member) => ({ ...member, state: 'in' as const }));
     const leaderOf = leaderFinder({ ...view, members });
-    this.#notice(view.epoch, (slot) => leaderOf(slot) === record.number);
+    this.#notice(view.epoch, [record], (slot) => leaderOf(slot) === record.number);
   }
 
   noticeSuccession(before: TopologyView, { epoch, members }: TopologyView): void {
+    for (const { number, name } of before.members) this.#formerNames.set(number, name);
     const isSelf = ({ name }: { readonly name: string }): boolean => name === this.parts.name;
     const hasServed = before.members.some(({ address }) => address !== '');
-    if (hasServed && !before.members.some(isSelf) && members.every(isSelf)) this.#notice(epoch, () => true);
+    if (hasServed && !before.members.some(isSelf) && members.every(isSelf))
+      this.#notice(epoch, before.members, () => true);
   }
 
   /** Makes one attempt to write what the registry lacks. Never rejects. */
@@ -111,11 +121,17 @@ export class LossRecorder {
     this.parts.log.info({ event: 'operator', kind: 'losses', user, address }, text);
   }
 
-  #notice(epoch: number, isLost: (slot: number) => boolean): void {
+  #nameOf(number: number): string | undefined {
+    const records = [...this.parts.plane.records.memberRecords.values()];
+    return this.#formerNames.get(number) ?? records.find((record) => record.number === number)?.name;
+  }
+
+  #notice(epoch: number, holders: readonly { readonly number: number }[], isLost: (slot: number) => boolean): void {
     const doubtful = slotsWhere(SLOTS, isLost);
     const slots = countSlots(doubtful);
-    logClusterEvent(this.parts.log, 'writes-lost', { epoch, slots });
-    this.record({ epoch, slots, doubtful });
+    const nodeNumbers = holders.map(({ number }) => number);
+    logClusterEvent(this.parts.log, 'writes-lost', { epoch, slots, nodeNumbers });
+    this.record({ epoch, slots, doubtful, nodeNumbers });
   }
 
   async #change(change: (record: LossRecord) => LossRecord): Promise<void> {

@@ -162,9 +162,9 @@ class NodeWorker {
   }
 
   /** The slots are still in doubt when their loss is logged. */
-  #tellLoss({ epoch, slots }: Readonly<Record<string, unknown>>): void {
+  #tellLoss({ epoch, slots, nodeNumbers }: Readonly<Record<string, unknown>>): void {
     const doubtful = [...SlotSets.read(this.#native).ledWith(SlotFlag.POSSIBLE_LOSS)];
-    const loss = { epoch: Number(epoch), slots: Number(slots), doubtful };
+    const loss = { epoch: Number(epoch), slots: Number(slots), doubtful, nodeNumbers: nodeNumbers as number[] };
     tell({ kind: 'writes-lost', ...loss });
     if (process.connected || this.boot.lossSpool === undefined) return;
     try {
