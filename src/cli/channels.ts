@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { buffer } from 'node:stream/consumers';
 import { type Command, Option } from 'commander';
 import type { ChannelEvent, Subscription } from '../client/index.js';
-import { harmless, toJson } from '../formats/json.js';
+import { toJson } from '../formats/json.js';
+import { harmless } from '../formats/printable.js';
 import {
   clusterCommand,
   Interruption,

@@ -8,6 +8,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { FORWARD_MODES, type ForwardMode } from '../client/connection/forward-mode.js';
 import { locationOf } from '../client/connection/seeds.js';
+import { printableOutput } from '../formats/printable.js';
 import { parseSize, parseDuration as parseTime, sizeAdvice, ungrouped } from '../formats/units.js';
 import { RF_MAX } from '../ring/index.js';
 
@@ -40,7 +41,7 @@ export class Interruption extends AbortController implements Disposable {
 }
 
 export function print(text: string): void {
-  process.stdout.write(`${text}\n`);
+  process.stdout.write(`${printableOutput(text)}\n`);
 }
 
 export function printResult({ json, quiet }: OutputOptions, value: unknown, text: string): void {

@@ -46,11 +46,4 @@ async function explainRoute(route: string, options: Options): Promise<void> {
 }
 
 const textOf = (explanation: Explanation, { json }: Options): string =>
-  json ? printableJson(explanation) : explanationLines(explanation).join('\n');
-
-/** Tags may be anybody's, and JSON leaves some control characters as they are. */
-const printableJson = (value: object): string =>
-  JSON.stringify(value).replace(
-    /[\p{Cc}\p{Bidi_Control}]/gu,
-    (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
+  json ? JSON.stringify(explanation) : explanationLines(explanation).join('\n');

@@ -1,8 +1,9 @@
 /** Draws an assessment of the cluster (status/assessment.ts) for `henge status` and `henge top`. */
 import { styleText } from 'node:util';
+import { printableLine } from '../formats/printable.js';
 import type { ClusterFinding } from '../status/assessment.js';
 import type { AssessedNode } from './report.js';
-import { type Column, delayText } from './terminal.js';
+import { type Column, delayText, isAlarming } from './terminal.js';
 
 export const DELAY_COLUMNS: readonly Column[] = [
   { title: 'rtt', align: 'right', isSpare: true },
@@ -15,7 +16,7 @@ export const conditionText = ({ condition, hasProblem }: AssessedNode): string =
   styleText(hasProblem ? 'red' : condition === 'in' ? 'green' : 'yellow', condition);
 
 export const findingLines = (findings: readonly ClusterFinding[]): string[] =>
-  findings.flatMap(({ level, text, cause, remedy }) => [
-    styleText(level === 'problem' ? 'red' : 'yellow', text),
-    ...[cause, remedy].flatMap((line) => (line === undefined ? [] : `  ${line}`)),
+  findings.flatMap(({ level, code, text, cause, remedy }) => [
+    styleText(isAlarming({ level, code }) ? 'red' : 'yellow', printableLine(text)),
+    ...[cause, remedy].flatMap((line) => (line === undefined ? [] : `  ${printableLine(line)}`)),
   ]);

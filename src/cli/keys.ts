@@ -6,7 +6,8 @@ import { once } from 'node:events';
 import { buffer } from 'node:stream/consumers';
 import { Argument, type Command, InvalidArgumentError, Option } from 'commander';
 import type { Keyspace } from '../client/index.js';
-import { harmless, toJson } from '../formats/json.js';
+import { toJson } from '../formats/json.js';
+import { harmless, printableLine } from '../formats/printable.js';
 import { isVersion, type Version } from '../protocol/index.js';
 import {
   clusterCommand,
@@ -248,6 +249,8 @@ async function* linesOf(cluster: Keyspace, prefix: string, options: ScanOptions)
   if (options.values) {
     for await (const [key, value] of cluster.scan({ prefix, values: true })) yield toJson({ key, value });
   } else {
-    for await (const key of cluster.scan({ prefix })) yield options.json ? JSON.stringify(key) : key;
+    // A key with a line break would look like two.
+    const lineOf = (key: string | Buffer) => (process.stdout.isTTY ? String(key).replace(/\s/g, printableLine) : key);
+    for await (const key of cluster.scan({ prefix })) yield options.json ? JSON.stringify(key) : lineOf(key);
   }
 }

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import type { HeldLock, Henge, Keyspace } from '../client/index.js';
 import { defaultLockTtlMs } from '../client/locks/options.js';
-import { harmless } from '../formats/json.js';
+import { harmless, printableLine } from '../formats/printable.js';
 import {
   clusterCommand,
   Failure,
@@ -92,7 +92,7 @@ async function show(keys: Keyspace, name: string, options: LockOptions): Promise
     `expires  in ${ttlMs} ms, unless it is renewed`,
     `waiting  ${waiting}`,
   ];
-  printResult(options, holder, harmless(lines.join('\n')));
+  printResult(options, holder, lines.map(printableLine).join('\n'));
 }
 
 /** Resolves to the command's exit status. */

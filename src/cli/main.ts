@@ -2,7 +2,7 @@
 /** The `henge` command: runs one of subcommands.ts. command.ts says how they end. */
 import { Command, CommanderError } from 'commander';
 import { withoutPassword } from '../client/base/arguments.js';
-import { harmless } from '../formats/json.js';
+import { harmless } from '../formats/printable.js';
 import { versionText } from '../formats/wording.js';
 import { surviveClosedTerminal } from '../system/closed-terminal.js';
 import { COMMIT, VERSION } from '../system/version.js';

@@ -1,5 +1,6 @@
 /** The findings of `henge doctor` on refused Redis commands: one for each reason, with its commands and clients. */
 import type { Henge } from '../client/index.js';
+import { printableLine } from '../formats/printable.js';
 import { count, duration } from '../formats/wording.js';
 import { type ClusterRefusal, type NodeRefusals, sumRefusals } from '../status/refused-commands.js';
 
@@ -12,7 +13,7 @@ export async function examineRefusals(cluster: Henge, nodes: readonly string[]) 
   const answers = await Promise.allSettled(nodes.map((name) => ask(cluster, name)));
   const rows = sumRefusals(answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : [])));
   return [...new Map(rows.map((row) => [row.reason, row])).values()].map(({ reason, text, remedy }) => {
-    const lines = rows.filter((row) => row.reason === reason).map(lineOf);
+    const lines = rows.filter((row) => row.reason === reason).map((row) => printableLine(lineOf(row)));
     const more = lines.length > COMMANDS_MAX ? [`and ${lines.length - COMMANDS_MAX} more`] : [];
     const details = [...lines.slice(0, COMMANDS_MAX), ...more];
     return { level: 'warning' as const, text: `Redis commands were refused: ${text}`, details, remedy };

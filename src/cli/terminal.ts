@@ -5,6 +5,7 @@
  */
 import type { WriteStream } from 'node:tty';
 import { stripVTControlCharacters, styleText } from 'node:util';
+import { printableOutput } from '../formats/printable.js';
 
 export * from '../formats/wording.js';
 
@@ -128,7 +129,7 @@ export class Panel {
 
   draw(lines: readonly string[]): void {
     const columns = columnsOf(this.output);
-    const shown = lines.slice(0, rowsOf(this.output) - 1);
+    const shown = lines.slice(0, rowsOf(this.output) - 1).map(printableOutput);
     const begin = this.isOpen ? '' : OPEN + (this.inAlternateScreen ? ENTER_ALTERNATE : '');
     this.isOpen = true;
     const up = this.linesDrawn > 0 ? `\u001b[${this.linesDrawn}A` : '';

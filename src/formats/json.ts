@@ -1,4 +1,4 @@
-/** Writes values of the cache as JSON, for `henge get` and `/v1/cache`, and texts for terminals. */
+/** Writes values of the cache as JSON, for `henge get` and `/v1/cache`. */
 
 /**
  * A value as JSON. Bytes become `{ "base64": … }`, other types that JSON lacks their nearest equivalent.
@@ -17,7 +17,3 @@ export function toJson(value: unknown, lengthMax = Number.POSITIVE_INFINITY): st
     return plain;
   });
 }
-
-/** Shows control characters as text. A terminal would obey them, and might rename its window or hide lines. */
-export const harmless = (text: string): string =>
-  text.replace(/[^\P{Cc}\t\n]/gu, (control) => `\\x${control.charCodeAt(0).toString(16).padStart(2, '0')}`);

@@ -121,6 +121,10 @@ export function figuresOf(status: RebalanceStatus): string {
   ].join(', ');
 }
 
+/** Whether a finding is shown in red. Lost writes are a warning only because nothing is left to repair. */
+export const isAlarming = ({ level, code }: { readonly level: string; readonly code: string }): boolean =>
+  level === 'problem' || code === 'writes-lost';
+
 /** Names the nodes that dropped items. Nodes of older releases do not report them. */
 export function droppedLines({ state, nodes }: RebalanceStatus): string[] {
   const counts = nodes

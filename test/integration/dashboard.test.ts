@@ -130,6 +130,32 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     await seen;
   });
 
+  it('escapes keys and names, and keeps their rates in view', async () => {
+    await using other = await browser.newPage();
+    const [name, rated] = [`a\u202e\x1b\n${'w'.repeat(60)}`, { node: 'henge-0.eu-central-1', requestsPerSecond: 1e5 }];
+    const clients = [{ name, address: '2001:db8:85a3:8d3:1319:8a2e:370:7348', ...rated }];
+    const json = { clients, keys: [{ key: name, ...rated }], slots: [{ slot: 1, ...rated }] };
+    await other.route('**/v1/traffic', (route) => route.fulfill({ json }));
+    await other.goto(`${daemon.http}/`);
+    for (const table of [other.locator('#clients'), other.locator('#keys')]) {
+      await expect.poll(() => table.textContent()).toContain('a\\xe2\\x80\\xae\\x1b\\x0aw');
+      for (const width of [360, 1_000, 1_280]) {
+        await other.setViewportSize({ width, height: 800 });
+        expect(await table.evaluate((section) => section.scrollWidth - section.clientWidth)).toBe(0);
+      }
+    }
+  });
+
+  it('shows lost writes as trouble, and the nodes above the keys', async () => {
+    await using other = await browser.newPage();
+    const view = (await (await fetch(`${daemon.http}/v1/cluster`)).json()) as object;
+    const findings = [{ level: 'warning', code: 'writes-lost', nodes: [], text: 'lost\u202e' }];
+    await other.route('**/v1/cluster', (route) => route.fulfill({ json: { ...view, findings } }));
+    await other.goto(`${daemon.http}/`);
+    await expect.poll(() => other.locator('#trouble').textContent()).toBe('lost\\xe2\\x80\\xae');
+    expect(await other.locator('tbody').first().getAttribute('id')).toBe('nodes');
+  });
+
   it('tells a client without a name from a node', async () => {
     const clients = async () => {
       await client.get('key-0');

@@ -2,7 +2,7 @@
  * For a dry run: the commands that the source has run, and that Henge would refuse or offers only within limits.
  * Libraries often swallow such errors, so a trial may not show them.
  */
-import { harmless } from '../../formats/json.js';
+import { harmless } from '../../formats/printable.js';
 import { Failure } from '../command.js';
 import { count, numbers, table } from '../terminal.js';
 import { type Access, type Address, textOf } from './address.js';

@@ -1,5 +1,6 @@
 /** What an import tells: its progress on standard error, and its result as text or JSON. */
-import { harmless, toJson } from '../../formats/json.js';
+import { toJson } from '../../formats/json.js';
+import { harmless } from '../../formats/printable.js';
 import { bytes, count, duration, isTerminal, numbers, ProgressLine, table } from '../terminal.js';
 import { type CommandUse, commandUseLines } from './command-use.js';
 import { COPIED } from './items.js';

@@ -1,5 +1,7 @@
 /** The links of a cluster as lines for a terminal. */
+
 import type { SharedPrefix } from '../../cluster/index.js';
+import { printableLine } from '../../formats/printable.js';
 import type { FollowedStatus, RegionsStatus } from '../../status/regions.js';
 import { bytes, count, duration, numbers, table } from '../terminal.js';
 
@@ -60,5 +62,5 @@ function detailsOf(link: FollowedStatus): string[] {
     ...(lastGap === null
       ? []
       : [`The last gap of ${name}, at ${new Date(lastGap.atMs).toISOString()}: ${lastGap.reason}.`]),
-  ];
+  ].map(printableLine);
 }

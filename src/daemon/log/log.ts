@@ -1,6 +1,6 @@
 /** The daemon's log: pino, one JSON object per line and event; on a terminal the same, made readable. */
 import { type LogFn, type Logger, pino } from 'pino';
-import { harmless } from '../../formats/json.js';
+import { harmless } from '../../formats/printable.js';
 import { LogOutput } from './output.js';
 import type { Timeline } from './timeline.js';
 

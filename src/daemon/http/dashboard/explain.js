@@ -1,4 +1,6 @@
 /** The box that explains a key, in the words of `henge explain`. */
+
+import { printableLine } from '../../../formats/printable.js';
 import { ask } from './ask.js';
 import { $ } from './write.js';
 
@@ -9,7 +11,7 @@ export async function explainKey(event) {
   const question = ++lastQuestion;
   const shown = await ask(`/v1/explain?${new URLSearchParams({ key: $('explain-key').value })}`).then(
     ({ lines }) => ({ textContent: lines.join('\n'), className: '' }),
-    ({ message }) => ({ textContent: message, className: 'trouble' }),
+    ({ message }) => ({ textContent: printableLine(message), className: 'trouble' }),
   );
   if (question === lastQuestion) Object.assign($('explanation'), shown);
 }

@@ -3,6 +3,7 @@
  * behind the # of its address, it shows that node alone.
  */
 
+import { printableLine } from '../../../formats/printable.js';
 import {
   bytes,
   copiesText,
@@ -12,6 +13,7 @@ import {
   duration,
   figuresOf,
   fractionDone,
+  isAlarming,
   latency,
   limitOf,
   limitText,
@@ -67,10 +69,10 @@ function drawHeader({ epoch, nodes, rf, copiesMin, underReplicatedSlots, finding
     underReplicatedSlots > 0 ? `as few as ${copiesText(copiesMin, rf)}` : `${copyCount(copiesMin)} of each item`;
   const facts = [`epoch ${epoch}`, nodeCount(nodes.length), copies];
   $('summary').textContent = [...facts, `${coordinator?.name ?? 'nobody'} coordinates`].join(' · ');
-  const textsOf = (wanted) =>
-    findings.filter(({ level }) => level === wanted).map(({ text, remedy }) => (remedy ? `${text}. ${remedy}` : text));
-  $('trouble').textContent = textsOf('problem').join('\n');
-  const warnings = [...textsOf('warning'), ...droppedLines(rebalance), ...(load?.limit ? [limitText(load.limit)] : [])];
+  const textOf = ({ text, remedy }) => printableLine(remedy ? `${text}. ${remedy}` : text);
+  $('trouble').textContent = findings.filter(isAlarming).map(textOf).join('\n');
+  const others = findings.filter((finding) => !isAlarming(finding)).map(textOf);
+  const warnings = [...others, ...droppedLines(rebalance), ...(load?.limit ? [limitText(load.limit)] : [])];
   $('warnings').replaceChildren(...warnings.map((textContent) => element('li', { textContent })));
 }
 

@@ -1,4 +1,6 @@
 /** The buttons for operators: pause, resume, cancel, the rate, demote and drain. Only admins see them. */
+
+import { printableLine } from '../../../formats/printable.js';
 import { $ } from './write.js';
 
 const MIB = 1024 ** 2;
@@ -56,7 +58,7 @@ async function command(path) {
     const response = await fetch(`/v1/${path}`, { method: 'POST', headers: { 'x-henge-operator': 'dashboard' } });
     const answer = await response.json();
     if (response.ok) return answer;
-    $('outcome').textContent = answer.error;
+    $('outcome').textContent = printableLine(answer.error);
   } catch {
     $('outcome').textContent = 'The node did not answer. The command may have been done.';
   }

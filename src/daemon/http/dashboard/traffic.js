@@ -33,8 +33,8 @@ function drawTable(id, titles, entries, wordsOf) {
   const rows = entries.slice(0, ROWS_MAX).map((entry) => {
     const [first, second] = wordsOf(entry);
     return element('tr', {}, [
-      element('td', { className: 'long', textContent: first, title: first }),
-      element('td', { textContent: second }),
+      element('td', { title: first }, [element('div', { textContent: first })]),
+      element('td', { className: 'place' }, [element('div', { textContent: second })]),
       element('td', { className: 'number', textContent: short(entry.requestsPerSecond) }),
     ]);
   });

@@ -1,10 +1,14 @@
-/** Finds and makes elements of the page. Text from the cluster only ever becomes text, never markup. */
+/** Finds and makes elements of the page. Text from the cluster only ever becomes printable text, never markup. */
+import { printableLine } from '../../../formats/printable.js';
 
 export const $ = (id) => document.getElementById(id);
 
+const shown = (content) => (typeof content === 'string' ? printableLine(content) : content);
+
 export function element(tag, properties = {}, children = []) {
-  const made = Object.assign(document.createElement(tag), properties);
-  made.append(...children);
+  const made = document.createElement(tag);
+  for (const [name, value] of Object.entries(properties)) made[name] = shown(value);
+  made.append(...children.map(shown));
   return made;
 }
 
