@@ -122,9 +122,14 @@ struct View : Shape {
       forgetVersion(displaced.hash, displaced.slot, displaced.version());
   }
   // A stand-in's ghosts age from the lagging copy's watermark, because its failover will ask for all that is younger.
+  // That holds through the epoch after the stand-in has left, in which the copy may still be unproven.
   Version rankOf(const VersionGhosts::Ghost& ghost) const {
-    if (static_cast<SlotState>(slots[ghost.slot].state) != SlotState::JOINING) return ghost.version();
-    return {ghost.epoch, ghost.time + (watermarkAgeMs(*this, ghost.node) << 16), ghost.node};
+    const Slot& slot = slots[ghost.slot];
+    const auto state = static_cast<SlotState>(slot.state);
+    const bool hasLeft = state == SlotState::NONE && ghost.epoch + 1 == slot.epoch;
+    if (state != SlotState::JOINING && !hasLeft) return ghost.version();
+    const uint32_t epoch = hasLeft ? slot.epoch : ghost.epoch;
+    return {epoch, ghost.time + (watermarkAgeMs(*this, ghost.node) << 16), ghost.node};
   }
   void forgetVersion(uint64_t hash, uint16_t slot, const Version& version) const {
     if ((slots[slot].flags & SlotFlag::POSSIBLE_LOSS) != 0) noteForgotten(*this, hash, slot, version);
