@@ -13,7 +13,6 @@ export { LAPSE_SLACK_MS } from './control/member.js';
 export { ControlPlane } from './control/plane.js';
 export { onlyLeavesOutDead } from './control/planned.js';
 export type { RebalanceStatus } from './control/progress.js';
-export { RELIEF_MS_MAX } from './control/relief.js';
 export { Silence } from './control/silence.js';
 export type { StopVerdict } from './control/stop-turn.js';
 export type { LinkHealth } from './health/link-meter.js';

@@ -47,7 +47,7 @@ import { PermanentRecords, type Revised } from './permanent.js';
 import { refused, whyNotJoining } from './planned.js';
 import { ChangeProgress, type RebalanceStatus, type Snapshot } from './progress.js';
 import { Refusals } from './refusals.js';
-import { isRelieved } from './relief.js';
+import { isRelieved, reliefMsMax } from './relief.js';
 import { Restorer } from './restorer.js';
 import { StopTurn } from './stop-turn.js';
 import { succession } from './succession.js';
@@ -241,6 +241,11 @@ export class ControlPlane {
   /** Whether this node rests, and the others have taken its slots over. */
   get isRelieved(): boolean {
     return isRelieved(this.options.name, this.view, this.#leases.alive);
+  }
+
+  /** How long it waits for that, given its shutdown timeout. */
+  reliefMsMax(timeoutMs: number): number {
+    return reliefMsMax({ name: this.options.name, hasLease: this.member.hasLease, timeoutMs }, this.view, this.alive);
   }
 
   /** Takes the workers' report. */

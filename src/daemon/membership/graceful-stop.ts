@@ -4,21 +4,18 @@
  * done so, its daemon ends. So no acknowledged write is lost, and no connection closes with a request in flight.
  */
 import type { ControlPlane, StopAnswer, StopCommand } from '../../cluster/index.js';
-import { RELIEF_MS_MAX } from '../../cluster/index.js';
 import { stopWarnings } from '../../status/shrinking.js';
 import { until } from '../../system/until.js';
 import { ConfigError } from '../config/config.js';
 import type { Logger } from '../log/log.js';
 import type { WriteCheck } from '../registry/write-check.js';
 
-/** The longest wait of a node that does not reach the registry: nobody may learn that it stops. */
-const UNHEARD_MS_MAX = 3_000;
 /** The shortest time in the new epoch. Clients learn of it meanwhile, and so do nodes that cannot report. */
 const FAREWELL_MS = 1_000;
 const POLL_MS = 10;
 
 /** Resolves when the node may end, with or without other leaders for its slots. */
-export async function rest(plane: ControlPlane, log: Logger, signal: AbortSignal): Promise<void> {
+export async function rest(plane: ControlPlane, log: Logger, signal: AbortSignal, timeoutMs: number): Promise<void> {
   const { self, view } = plane;
   if (view.members.length === 1 || self === undefined || self.isJoining === true) return;
   for (const { code, text } of stopWarnings(view, self.name)) log.warn({ event: 'change-warning', code }, text);
@@ -26,8 +23,8 @@ export async function rest(plane: ControlPlane, log: Logger, signal: AbortSignal
   const askedAtMs = performance.now();
   const waitedMs = (): number => Math.round(performance.now() - askedAtMs);
   const isInVain = (): boolean => signal.aborted || !plane.hasOthers;
-  const isOverdue = (): boolean => waitedMs() >= (plane.member.hasLease ? RELIEF_MS_MAX : UNHEARD_MS_MAX);
-  const waitFor = (holds: () => boolean) => until(() => holds() || isInVain() || isOverdue(), POLL_MS, RELIEF_MS_MAX);
+  const isOverdue = (): boolean => waitedMs() >= plane.reliefMsMax(timeoutMs);
+  const waitFor = (holds: () => boolean) => until(() => holds() || isInVain() || isOverdue(), POLL_MS, Infinity);
   const warn = (text: string): void => log.warn({ event: 'unrelieved', tookMs: waitedMs() }, text);
 
   const isAway = (): boolean => plane.self?.isResting === true;

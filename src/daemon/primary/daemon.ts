@@ -341,7 +341,7 @@ export class Daemon implements NodeState {
   async prepareToStop(signal: AbortSignal): Promise<void> {
     this.#isStopping = true;
     if (this.parts.config.drainOnStop) await this.#leave(signal);
-    else if (this.topology.rf > 1) await rest(this.#plane, this.parts.log, signal);
+    else if (this.topology.rf > 1) await rest(this.#plane, this.parts.log, signal, this.parts.config.farewell);
   }
 
   async #leave(signal: AbortSignal): Promise<void> {

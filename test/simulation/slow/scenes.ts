@@ -55,6 +55,8 @@ const DRAWN = {
   '200 ms late, a write gets the vote of its next leader before the next epoch': 1_655_404_544,
   'capped inbound, a restarted node takes no slots over behind its backlog': 1_698_013_586,
   'capped outbound, a returning node waits for the backlog of its former leader': 167_332_188,
+  'demoted by hand, a full stand-in keeps its traces when the bypass ends': 1_690_315_134,
+  'capped both ways, a node that stops waits until the slow one has its writes': 1_690_315_137,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [

@@ -8,7 +8,6 @@ import {
   installationOf,
   MemberRecord,
   memberKey,
-  RELIEF_MS_MAX,
   type RebalanceStatus,
   type RecordKey,
   type RegistryRecord,
@@ -107,12 +106,11 @@ export class ControlProcess {
 
   /** Asks other nodes to lead this node's slots. Calls `relieved` when they do, or when that takes too long. */
   rest(relieved: () => void): void {
-    // The same limits as in daemon/membership/graceful-stop.ts.
-    const [unheardMsMax, pollMs] = [3_000, 10];
+    // As in daemon/membership/graceful-stop.ts, with the default shutdown timeout.
+    const [timeoutMs, pollMs] = [30_000, 10];
     this.#plane?.member.rest();
     const askedAtMs = this.#node.monoMs;
-    const isOverdue = (): boolean =>
-      this.#node.monoMs - askedAtMs >= (this.#plane?.member.hasLease ? RELIEF_MS_MAX : unheardMsMax);
+    const isOverdue = (): boolean => this.#node.monoMs - askedAtMs >= (this.#plane?.reliefMsMax(timeoutMs) ?? 0);
     const look = (): void => {
       if (this.#plane?.isRelieved || !this.#plane?.hasOthers || isOverdue()) relieved();
       else this.#later(pollMs, look);
