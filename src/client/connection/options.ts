@@ -25,8 +25,11 @@ export interface ConnectionOptions {
   readonly user?: string | undefined;
   /** The user's password. The client proves that it knows the password without sending it. */
   readonly password?: string | undefined;
-  /** Uses TLS for all nodes. True: an authority that Node trusts has signed their certificates. */
-  readonly tls?: boolean | TlsOptions | undefined;
+  /**
+   * Uses TLS for all nodes. True: an authority that Node trusts has signed their certificates. A function is called for
+   * each new connection, so it can read renewed files. While it fails, its last usable result serves.
+   */
+  readonly tls?: boolean | TlsOptions | (() => TlsOptions) | undefined;
   /** Name of this client in the nodes' logs. At most 255 bytes. Default `node-PID`. */
   readonly name?: string | undefined;
   /**

@@ -3,7 +3,7 @@
  * client needs it. Unix sockets do not use TLS: file permissions protect them.
  */
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
-import type { SecureContextOptions } from 'node:tls';
+import type { ConnectionOptions, SecureContext, SecureContextOptions } from 'node:tls';
 import { reasonOf } from '../../protocol/index.js';
 import { checkOptions } from '../base/arguments.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
@@ -45,33 +45,78 @@ export type Dial = (endpoint: NetConnectOpts) => { readonly socket: Socket; read
 
 const dialPlainly: Dial = (endpoint) => ({ socket: connect(endpoint), isSecure: false });
 
-/** Certificates are read once, here. @throws HengeError INVALID_ARGUMENT */
-export function dialOf(options: boolean | TlsOptions | undefined): Dial {
+const tls = () => process.getBuiltinModule('node:tls');
+
+/** A function is called here, and again for each connection. @throws HengeError INVALID_ARGUMENT */
+export function dialOf(options: boolean | TlsOptions | (() => TlsOptions) | undefined): Dial {
   if (!options) return dialPlainly;
-  const { connect: connectSecurely, createSecureContext } = process.getBuiltinModule('node:tls');
-  const given = options === true ? {} : options;
-  checkTlsOptions(given);
-  const { ca, cert, key, servername, checkServerIdentity, rejectUnauthorized = true } = given;
+  const read = typeof options === 'function' ? options : () => (options === true ? {} : options);
+  const first = prepare(read);
+  const current = typeof options === 'function' || hasGetters(options) ? renewing(read, first) : () => first;
+  return (endpoint) =>
+    'path' in endpoint
+      ? dialPlainly(endpoint)
+      : { socket: tls().connect({ ...endpoint, ...current().options }), isSecure: true };
+}
+
+/** Getters are how users of ioredis renew a certificate. */
+const hasGetters = (options: true | TlsOptions): boolean =>
+  Object.values(Object.getOwnPropertyDescriptors(options)).some(({ get }) => get !== undefined);
+
+interface Prepared {
+  /** Identifies the context. Making one from a large bundle takes many milliseconds. */
+  readonly pems: string;
+  readonly options: ConnectionOptions & { readonly secureContext: SecureContext };
+}
+
+/** During a renewal a file may be missing, or the key newer than its certificate. Then the last good options serve. */
+function renewing(read: () => TlsOptions, first: Prepared): () => Prepared {
+  let last = first;
+  let hasWarned = false;
+  return () => {
+    try {
+      last = prepare(read, last);
+      hasWarned = false;
+    } catch (error) {
+      const message = `Henge: the previous certificates stay in use: ${reasonOf(error)}`;
+      if (!hasWarned) process.emitWarning(message, { code: 'HENGE_TLS_NOT_RENEWED' });
+      hasWarned = true;
+    }
+    return last;
+  };
+}
+
+function prepare(read: () => TlsOptions, last?: Prepared): Prepared {
   try {
-    const secureContext = createSecureContext({ ca, cert, key } as SecureContextOptions);
-    const checked = {
-      secureContext,
+    const given = read();
+    if (given instanceof Promise) {
+      // The caller gets the error below.
+      given.catch(() => undefined);
+      throw wrongArgument('tls needs the options themselves, not a promise: read the files with readFileSync');
+    }
+    checkOptions(given, TLS_OPTIONS, 'tls', '{ ca }');
+    const { ca, cert, key, servername, checkServerIdentity, rejectUnauthorized = true } = given;
+    checkPems({ ca, cert, key });
+    const pems = JSON.stringify([ca, cert, key].map((some) => some && [some].flat().map(textOf)));
+    // OpenSSL otherwise trusts only roots, and cert-manager's ca.crt may hold an intermediate authority alone.
+    const context = { ca, cert, key, allowPartialTrustChain: Boolean(ca) } as SecureContextOptions;
+    const options = {
+      secureContext: pems === last?.pems ? last.options.secureContext : tls().createSecureContext(context),
       rejectUnauthorized,
       ...(servername !== undefined && { servername }),
       ...(checkServerIdentity !== undefined && { checkServerIdentity }),
     };
-    return (endpoint) =>
-      'path' in endpoint
-        ? dialPlainly(endpoint)
-        : { socket: connectSecurely({ ...endpoint, ...checked }), isSecure: true };
+    return { pems, options };
   } catch (cause) {
-    throw new HengeError('INVALID_ARGUMENT', `tls: ${(cause as Error).message}`, { cause });
+    if (cause instanceof HengeError) throw cause;
+    throw new HengeError('INVALID_ARGUMENT', `tls: ${cause instanceof Error ? cause.message : cause}`, { cause });
   }
 }
 
+const textOf = (pem: Pem): string => Buffer.from(pem).toString();
+
 /** Node ignores text that is not PEM, such as the path of a file: then no certificate would be trusted. */
-function checkTlsOptions(options: TlsOptions): void {
-  checkOptions(options, TLS_OPTIONS, 'tls', '{ ca }');
+function checkPems(options: TlsOptions): void {
   if (!options.cert !== !options.key) throw wrongArgument('tls.cert and tls.key must be given together');
   for (const name of ['ca', 'cert', 'key'] as const) {
     for (const pem of [options[name] ?? []].flat()) {
