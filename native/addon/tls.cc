@@ -27,19 +27,26 @@ struct StreamBox final : Box {
   std::unique_ptr<TlsStream> stream;  // nullptr after a worker has taken it
 };
 
-bool read(napi_env env, Certificates& certificates) {
-  const std::string wrong = certificates.read();
+bool read(napi_env env, Certificates& certificates, napi_value texts) {
+  const Fields fields(env, texts);
+  Pems pems;
+  if (!fields.isObject() || !fields.at("cert").text(&pems.certificate) || !fields.at("key").text(&pems.key) ||
+      !fields.at("ca").text(&pems.authorities)) {
+    return false;
+  }
+  const std::string wrong = certificates.read(pems);
   if (!wrong.empty()) throwCoded(env, CODE, wrong);
   return wrong.empty();
 }
 
 napi_value readAgain(const Call& call, CertificatesBox& box) {
-  read(call.env(), *box.certificates);
+  read(call.env(), *box.certificates, call.argument(0));
   return nullptr;
 }
 
-napi_value dial(const Call& call, CertificatesBox& box) {
-  std::unique_ptr<TlsStream> stream = box.certificates->open(TlsStream::Side::DIALLER);
+template <TlsStream::Side Side>
+napi_value openStream(const Call& call, CertificatesBox& box) {
+  std::unique_ptr<TlsStream> stream = box.certificates->open(Side);
   if (stream != nullptr) return makeObject(call.env(), Class::STREAM, std::make_unique<StreamBox>(std::move(stream)));
   throwCoded(call.env(), CODE, "OpenSSL has no memory left");
   return nullptr;
@@ -89,7 +96,7 @@ napi_value makeCertificates(napi_env env, napi_callback_info info) {
     return nullptr;
   }
   auto certificates = std::make_shared<Certificates>(std::move(files));
-  if (!read(env, *certificates)) return nullptr;
+  if (!read(env, *certificates, call.argument(1))) return nullptr;
   return makeObject(env, Class::CERTIFICATES, std::make_unique<CertificatesBox>(std::move(certificates)));
 }
 
@@ -97,7 +104,9 @@ napi_value makeCertificates(napi_env env, napi_callback_info info) {
 
 void defineTls(napi_env env, napi_value exports) {
   defineClass(env, Class::CERTIFICATES, "NativeCertificates",
-              {{"read", method<CertificatesBox, readAgain>}, {"dial", method<CertificatesBox, dial>}});
+              {{"read", method<CertificatesBox, readAgain>},
+               {"dial", method<CertificatesBox, openStream<TlsStream::Side::DIALLER>>},
+               {"accept", method<CertificatesBox, openStream<TlsStream::Side::LISTENER>>}});
   defineClass(env, Class::STREAM, "NativeTlsStream",
               {{"receive", method<StreamBox, ofStream<receive>>},
                {"send", method<StreamBox, ofStream<send>>},

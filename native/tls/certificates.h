@@ -20,15 +20,22 @@ struct CertificateFiles {
   bool mustClientsProve = false;
 };
 
+// The content of those files, as the primary process has read and judged it. An empty part is read from its file.
+struct Pems {
+  std::string certificate;
+  std::string key;
+  std::string authorities;
+};
+
 class Certificates {
  public:
   explicit Certificates(CertificateFiles files) : files_(std::move(files)) {}
   Certificates(const Certificates&) = delete;
   Certificates& operator=(const Certificates&) = delete;
 
-  // Reads the files. Returns an empty string, or else a sentence that says what is wrong; then the certificates that
+  // Loads the files. Returns an empty string, or else a sentence that says what is wrong; then the certificates that
   // were read before stay in use.
-  std::string read();
+  std::string read(const Pems& pems = {});
   // Begins the encryption of a connection. For any thread, after a successful read(). nullptr: out of memory.
   std::unique_ptr<TlsStream> open(TlsStream::Side side) const;
 
@@ -38,7 +45,7 @@ class Certificates {
   };
   using Context = std::unique_ptr<OsslContext, Free>;
 
-  std::string fill(OsslContext* context) const;
+  std::string fill(OsslContext* context, const Pems& pems) const;
 
   const CertificateFiles files_;
   mutable std::mutex mutex_;

@@ -5,6 +5,7 @@
  * open, which shows what callers feel at that rate, pauses included (bench/load/generator.ts explains both). Every
  * figure includes the cost of the client, the same that apps use. `npm run bench` compares Henge with other caches.
  */
+
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
@@ -31,6 +32,7 @@ import {
   UsageError,
   valueOption,
 } from './command.js';
+import { parsePrefix } from './prefixes.js';
 import { withCluster } from './session.js';
 import { count } from './terminal.js';
 
@@ -77,7 +79,11 @@ export function define(command: Command): void {
       ),
     )
     .addOption(valueOption('--seed <number>', 'seed of the random keys and operations', parseNumber, '1'))
-    .option('--prefix <text>', `put this before ${NAMESPACE} in every key, for a user who is limited to prefixes`)
+    .option(
+      '--prefix <text>',
+      `put this before ${NAMESPACE} in every key, for a user who is limited to prefixes`,
+      parsePrefix,
+    )
     .option('--no-fill', 'do not write every key before measuring; use the keys that --keep left')
     .option('--keep', 'keep the keys after the run, until they expire')
     .option('--html <file>', 'also measure under rising load, and write a report with charts')

@@ -7,6 +7,7 @@ import { X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
+import { certificatesIn } from '../formats/pem.js';
 import { replaceFile } from '../system/files.js';
 import { readText } from '../system/text-files.js';
 import { AUTHORITY_DAYS, authorityOf, DAYS_DEFAULT, issue, nodeHosts, type Order } from './cert/authority.js';
@@ -61,9 +62,12 @@ function hostsFor(path: string, name: string, hosts: readonly string[]): readonl
 function make(dir: string, order: Order, authority?: Issuer): void {
   const { name, purpose, hosts } = order;
   const { key, certificate, until } = issue(order, authority);
+  // Others may trust only the root above a company's intermediate authority.
+  const issuers = authority ? certificatesIn(readText(join(dir, `${AUTHORITY}.crt`))) : [];
+  const chain = [certificate, ...issuers.filter(({ subject, issuer }) => subject !== issuer)].join('');
   // Writes the key first. A node that reads the files in between sees that they do not match, and reads them again.
   replaceFile(join(dir, `${name}.key`), key, 0o600);
-  replaceFile(join(dir, `${name}.crt`), certificate, 0o644);
+  replaceFile(join(dir, `${name}.crt`), chain, 0o644);
   const what = purpose === 'authority' ? 'the authority' : `the ${purpose} ${name}`;
   const where = hosts.length > 0 ? ` at ${hosts.join(', ')}` : '';
   print(`${join(dir, name)}.crt and .key: ${what}${where}, valid until ${until.toISOString().slice(0, 10)}`);

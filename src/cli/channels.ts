@@ -1,4 +1,5 @@
 /** `henge publish` and `henge subscribe`: send a message to a channel, and print those that arrive. */
+
 import { once } from 'node:events';
 import { buffer } from 'node:stream/consumers';
 import { type Command, Option } from 'commander';
@@ -15,6 +16,7 @@ import {
   valueOption,
 } from './command.js';
 import { type KeyspaceOptions, withKeyspace } from './keyspace.js';
+import { parsePrefix } from './prefixes.js';
 import { printable, VALUE_TYPES, type ValueType, valueFrom } from './value.js';
 
 interface PublishOptions extends KeyspaceOptions {
@@ -77,7 +79,8 @@ export function patternHint(channel: string): string | undefined {
 
 async function subscribe(channel: string, options: SubscribeOptions): Promise<void> {
   const hint = patternHint(channel);
-  if (hint !== undefined && !options.quiet) process.stderr.write(hint);
+  if (options.prefix && !options.quiet) parsePrefix(channel);
+  else if (hint !== undefined && !options.quiet) process.stderr.write(hint);
   await withKeyspace(options, async (cluster) => {
     using interruption = new Interruption();
     const { signal } = interruption;

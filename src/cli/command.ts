@@ -44,6 +44,10 @@ export function print(text: string): void {
   process.stdout.write(`${printableOutput(text)}\n`);
 }
 
+export function warn(text: string): void {
+  process.stderr.write(`Warning: ${text}.\n`);
+}
+
 export function printResult({ json, quiet }: OutputOptions, value: unknown, text: string): void {
   if (!quiet) print(json ? JSON.stringify(value) : text);
 }

@@ -1,10 +1,14 @@
 /** `henge import`: copies the keys of a running Redis into the cluster. import/run.ts says how. */
+
 import { type Command, Option } from 'commander';
 import { clusterCommand, jsonOption, parseCount, parseDuration, quietOption, valueOption } from './command.js';
 import { accessOf } from './import/address.js';
 import type { ImportOptions } from './import/job.js';
+import { parsePrefix } from './prefixes.js';
 
 const repeated = (one: string, all: string[] = []): string[] => [...all, one];
+/** A rule begins with a prefix. An empty one is for keys that have none. */
+const repeatedRule = (one: string, all?: string[]): string[] => repeated(one && parsePrefix(one), all);
 
 export function define(command: Command): void {
   command
@@ -26,8 +30,8 @@ export function define(command: Command): void {
         'copy keys again that are missing in Henge, even if that undoes deletes and logouts',
       ).conflicts('purgeConflicts'),
     )
-    .option('--sessions <prefix>', "store connect-redis' sessions for henge/session; or PREFIX=NAME", repeated)
-    .option('--keyv <namespace>', "store @keyv/redis' entries for henge/keyv; or PREFIX=NAMESPACE", repeated)
+    .option('--sessions <prefix>', "store connect-redis' sessions for henge/session; or PREFIX=NAME", repeatedRule)
+    .option('--keyv <namespace>', "store @keyv/redis' entries for henge/keyv; or PREFIX=NAMESPACE", repeatedRule)
     .addOption(valueOption('--rate <keys>', 'read at most this many keys a second', parseCount))
     .option('--state <file>', 'where the import notes its keys for a later run; by default in ~/.local/state/henge')
     .addOption(valueOption('--retry-for <duration>', 'longest outage of the source or of Henge', parseDuration, '1m'))

@@ -2,6 +2,7 @@
  * The commands that read and write keys: `henge get`, `set`, `delete`, `incr`, `ttl`, `touch`, `scan`. Where a key is
  * needed and missing, they print nothing and exit with 1.
  */
+
 import { once } from 'node:events';
 import { buffer } from 'node:stream/consumers';
 import { Argument, type Command, InvalidArgumentError, Option } from 'commander';
@@ -21,6 +22,7 @@ import {
   valueOption,
 } from './command.js';
 import { type KeyspaceOptions, localOption, namespaceOption, withKeyspace } from './keyspace.js';
+import { parsePrefix } from './prefixes.js';
 import { printable, VALUE_TYPES, type ValueType, valueFrom } from './value.js';
 
 /** Nodes of older releases do not say that a deleted value had chunks, so the client has to look. */
@@ -222,7 +224,9 @@ interface ScanOptions extends KeyspaceOptions {
 
 function defineScan(command: Command): void {
   command
-    .addArgument(new Argument('[prefix]', 'beginning of the keys to print').default('', 'all keys'))
+    .addArgument(
+      new Argument('[prefix]', 'beginning of the keys to print').default('', 'all keys').argParser(parsePrefix),
+    )
     .addOption(valueOption('-n, --limit <count>', 'stop after this many keys', parseCount))
     .option('--json', 'print each key as a JSON string, one per line')
     .option('--values', 'print each key with its value, as JSON, one per line');

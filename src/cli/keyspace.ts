@@ -1,7 +1,9 @@
 /** The options `--namespace` and `--local` of the commands that work on keys and tags. */
+
 import { Option } from 'commander';
 import type { ConnectOptions, Keyspace } from '../client/index.js';
 import type { ClusterOptions } from './command.js';
+import { parsePrefix } from './prefixes.js';
 import { withCluster } from './session.js';
 
 export interface KeyspaceOptions extends ClusterOptions {
@@ -10,7 +12,10 @@ export interface KeyspaceOptions extends ClusterOptions {
 }
 
 export const namespaceOption = () =>
-  new Option('--namespace <name>', 'work on the keys and tags of this namespace; a:b is the namespace b within a');
+  new Option(
+    '--namespace <name>',
+    'work on the keys and tags of this namespace; a:b is the namespace b within a',
+  ).argParser((name) => name && parsePrefix(name));
 
 export const localOption = () => new Option('--local', 'do not invalidate anything in other regions');
 

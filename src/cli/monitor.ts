@@ -1,4 +1,5 @@
 /** `henge monitor`: the requests of all nodes as they end. A slow reader loses lines, and never slows a node. */
+
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError } from 'commander';
@@ -6,6 +7,7 @@ import type { Henge } from '../client/index.js';
 import { count } from '../formats/wording.js';
 import { byteText } from '../protocol/index.js';
 import { type ClusterOptions, clusterCommand, Failure, Interruption, jsonOption, valueOption } from './command.js';
+import { parsePrefix } from './prefixes.js';
 import { requestText, silenceOf } from './requests/lines.js';
 import { type MonitorEvent, Poller } from './requests/poller.js';
 import { withCluster } from './session.js';
@@ -21,7 +23,7 @@ interface Options extends ClusterOptions {
 
 export function define(command: Command): void {
   command
-    .addOption(valueOption('--prefix <text>', 'only requests for keys that begin with this', parsePrefix))
+    .addOption(valueOption('--prefix <text>', 'only requests for keys that begin with this', parseFilter))
     .addOption(jsonOption());
   clusterCommand(command, monitor, [
     'henge monitor # time, node, client, duration, command, result, key',
@@ -30,8 +32,8 @@ export function define(command: Command): void {
   ]);
 }
 
-function parsePrefix(text: string): string {
-  if (Buffer.byteLength(text) <= PREFIX_BYTES_MAX) return byteText(text);
+function parseFilter(text: string): string {
+  if (Buffer.byteLength(text) <= PREFIX_BYTES_MAX) return byteText(parsePrefix(text));
   throw new InvalidArgumentError(`Give at most ${PREFIX_BYTES_MAX} bytes.`);
 }
 

@@ -1,4 +1,5 @@
 /** `henge quota`: sets, lists and removes the memory quotas of key prefixes (docs/operating/quotas.md). */
+
 import { styleText } from 'node:util';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Henge } from '../client/index.js';
@@ -27,8 +28,10 @@ import {
   printResult,
   UsageError,
   valueOption,
+  warn,
 } from './command.js';
 import { tellCluster } from './operator.js';
+import { parsePrefix } from './prefixes.js';
 import { withCluster } from './session.js';
 import { bytes, count, numbers, percent, table } from './terminal.js';
 import { gapLines } from './usage/lines.js';
@@ -90,7 +93,7 @@ async function setQuota(prefix: string, options: SetOptions): Promise<void> {
   const mistake = whyNoPrefix(prefix) ?? (min && max ? whyImpossible({ prefix, min, max }) : undefined);
   if (mistake !== undefined) throw new UsageError(sentence(mistake));
   const { quotas, olderNodes } = await withCluster(options, (cluster) =>
-    tellCluster<QuotaList>(cluster, { kind: 'quota-set', prefix, min, max }),
+    tellCluster<QuotaList>(cluster, { kind: 'quota-set', prefix: parsePrefix(prefix), min, max }),
   );
   const quota = quotas.find((one) => one.prefix === prefix) ?? { prefix };
   printResult(options, { ...fieldsOf(quota), olderNodes }, quotaText(quota));
@@ -176,8 +179,4 @@ function cellsOf({ prefix, min, max, isDeclared }: Quota, use: Use | undefined, 
 
 function warnOfOlderNodes(names: readonly string[]): void {
   if (names.length > 0) warn(ignoredText(names));
-}
-
-function warn(text: string): void {
-  process.stderr.write(`Warning: ${text}.\n`);
 }

@@ -1,11 +1,13 @@
 /**
  * `henge region`: makes this cluster follow the invalidations of clusters in other regions (docs/operating/regions.md).
  */
+
 import type { Command } from 'commander';
 import { locationOf } from '../client/connection/seeds.js';
 import type { Henge } from '../client/index.js';
 import { RegionCommand, RegionName, type SharedPrefix } from '../cluster/index.js';
 import { isLoopback, parseHostPort } from '../formats/addresses.js';
+import { starAdvice } from '../formats/prefixes.js';
 import type { Removal } from '../status/region-responses.js';
 import type { RegionsStatus } from '../status/regions.js';
 import { readText } from '../system/text-files.js';
@@ -22,6 +24,7 @@ import {
   valueOption,
 } from './command.js';
 import { clusterName, tellCluster } from './operator.js';
+import { parsePrefixes } from './prefixes.js';
 import { prefixesText, regionLines } from './region/lines.js';
 import { contentOf, withCluster } from './session.js';
 
@@ -44,7 +47,11 @@ const COMMAND_MS = 30_000;
 const FIRST_REPORT_MS = 10_000;
 const POLL_MS = 100;
 
-const repeated = (value: string, before: readonly string[] = []): string[] => [...before, value];
+/** A star at the end is refused: the link would look healthy, and invalidate nothing. */
+function repeated(text: string, before?: readonly string[]): string[] {
+  if (text.endsWith('*')) throw new UsageError(`A prefix is no pattern: ${starAdvice(text)}.`);
+  return parsePrefixes(text, before);
+}
 
 export function define(command: Command): void {
   const add = command
@@ -112,14 +119,12 @@ function addRegion(name: string, url: string, options: AddOptions): Promise<void
     const where = clusterName(await cluster.topology(), options.seeds);
     const { follows, followers } = await statusOf(cluster);
     const dropped = before?.prefixes.filter((old) => !prefixes.some(({ prefix }) => old.prefix.startsWith(prefix)));
-    const withComma = prefixes.find(({ prefix }) => prefix.includes(','));
     const lines = [
       `${where} follows ${name} for ${prefixesText(prefixes)}`,
       dropped?.length && `It no longer follows ${prefixesText(dropped)}`,
       ...(before?.localPrefixes ?? [])
         .filter((old) => !options.except?.includes(old))
         .map((old) => `This link no longer keeps ${old}* in this region`),
-      withComma && `'${withComma.prefix}' is one prefix. For several, repeat the option.`,
       !followers.some((one) => one.name === name) && `For the other direction, run henge region add in ${name}.`,
     ];
     const link = follows.find((one) => one.name === name);
@@ -136,14 +141,11 @@ function prefixesOf({ prefix = [], localSets = [] }: AddOptions): SharedPrefix[]
   }
   const twice = prefix.find((one) => localSets.includes(one));
   if (twice !== undefined) throw new UsageError(`Give '${twice}' to --prefix or to --local-sets, not to both.`);
-  const starred = all.find((one) => one.endsWith('*'));
-  if (starred !== undefined) throw new UsageError(`A prefix is no pattern: write '${starred.replace(/\*+$/, '')}'.`);
   return all.map((one) => ({ prefix: one, hasLocalSets: localSets.includes(one) }));
 }
 
 function exceptionsOf({ except }: AddOptions, shared: readonly SharedPrefix[]): string[] | undefined {
   for (const one of except ?? []) {
-    if (one.endsWith('*')) throw new UsageError(`A prefix is no pattern: write '${one.replace(/\*+$/, '')}'.`);
     const isWithin = shared.some(({ prefix }) => one.startsWith(prefix));
     if (!isWithin || shared.some(({ prefix }) => prefix.startsWith(one)))
       throw new UsageError(`--except '${one}' must be a part of a shared prefix, as shop:cart: is of shop:.`);

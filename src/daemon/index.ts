@@ -3,7 +3,17 @@
 export { Certificates } from './auth/certificates.js';
 export { REGION_ROLE, USER_ROLES } from './auth/roles.js';
 export { freshSecret, type Secrets, secretsIn, secretsInFile, secretsText } from './auth/secret.js';
-export { freshUser, readUsers, type User, type Users, usersText, userWith, writeUsers } from './auth/users-file.js';
+export {
+  byPassword,
+  freshUser,
+  readUsers,
+  type User,
+  type Users,
+  usersText,
+  userWith,
+  withNextPassword,
+  writeUsers,
+} from './auth/users-file.js';
 export { type Config, ConfigError, describeConfig, flagOf, loadConfig, OPTIONS, WORKERS_MAX } from './config/config.js';
 export { hasLua, LUA_PACKAGES } from './config/lua.js';
 export { memoryRoom } from './config/machine.js';

@@ -48,6 +48,18 @@ export function jsonFault(text: string): number | undefined {
   return fault === text.length ? text.trimEnd().length : fault;
 }
 
+/** The keys that an object of valid JSON has more than once. `JSON.parse` silently takes the last. */
+export function repeatedKeys(text: string): string[] {
+  const open: Set<string>[] = [];
+  const repeated: string[] = [];
+  visit(text, {
+    onObjectBegin: () => void open.push(new Set()),
+    onObjectEnd: () => void open.pop(),
+    onObjectProperty: (key) => void (open.at(-1)?.has(key) ? repeated.push(key) : open.at(-1)?.add(key)),
+  });
+  return repeated;
+}
+
 /** Sets an entry of a JSON object, or removes it if `value` is undefined. The comments around it stay. */
 export function withEntry(text: string, name: string, value: unknown): string {
   const formattingOptions = { insertSpaces: true, tabSize: 2 };

@@ -61,8 +61,10 @@ export interface NodeFacts {
 export interface QuotaFacts {
   /** Live members of older releases, while there are quotas. */
   readonly ignoredBy: readonly string[];
-  /** Why this node, the coordinator, cannot apply its `--quota-file`. */
+  /** Why this node's `--quota-file` is not in force. */
   readonly whyFileUnused: string | undefined;
+  /** How a prefix in that file is understood, if it looks like a mistake. */
+  readonly fileDoubt?: string | undefined;
   readonly isRecordDamaged: boolean;
 }
 
@@ -167,6 +169,10 @@ const WARNINGS: Rules = {
     ({ certificate }) => `the TLS files cannot be used; replace them before a restart: ${certificate?.whyNotRenewed}`,
     ({ certificate }) => certificate?.whyNotRenewed !== undefined,
   ],
+  'certificate-unfit': [
+    ({ certificate }) => `new connections between nodes fail, so restart none: ${certificate?.whyUnfit}`,
+    ({ certificate }) => certificate?.whyUnfit !== undefined,
+  ],
   'certificate-expiring': [({ expiring = [] }) => expiring.join('; '), ({ expiring = [] }) => expiring.length > 0],
   'scripts-differ': [
     ({ membersWithoutScripts = [] }) =>
@@ -177,6 +183,10 @@ const WARNINGS: Rules = {
   'quota-file': [
     ({ quotas }) => `the declared quotas are not applied: ${quotas?.whyFileUnused}`,
     ({ quotas }) => quotas?.whyFileUnused !== undefined,
+  ],
+  'quota-prefix': [
+    ({ quotas }) => `in --quota-file, ${quotas?.fileDoubt}`,
+    ({ quotas }) => quotas?.fileDoubt !== undefined,
   ],
   'quotas-damaged': [
     "the registry's record of quotas is damaged, so nodes that start have none; henge quota set writes it anew",

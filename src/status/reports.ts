@@ -63,6 +63,8 @@ export interface Validity {
 export interface CertificateState extends Validity {
   /** Why peers refuse the certificate in use. */
   readonly whyInvalid: string | undefined;
+  /** Why it fails between nodes, although its dates are in order. */
+  readonly whyUnfit?: string | undefined;
   /** Why the files, which have changed, are not in use. */
   readonly whyNotRenewed: string | undefined;
 }

@@ -17,7 +17,7 @@ import type { NativeRefusedCommands } from './refused-commands.js';
 import type { NativeSharing } from './sharing.js';
 import type { Installation, Installed, PeerBits, PeerNews, Reigns, SlotBits } from './slots.js';
 import type { NativeStreams, StreamReport } from './streams.js';
-import type { CertificateFiles, NativeCertificates, NativeTlsStream, TlsState } from './tls.js';
+import type { CertificateFiles, CertificatePems, NativeCertificates, NativeTlsStream, TlsState } from './tls.js';
 import type { NativeUsage } from './usage.js';
 
 /** Options of an arena. Sizes are in bytes. Missing geometry is chosen from `bytes`. */
@@ -470,7 +470,7 @@ export interface Addon extends NativeDescriptors {
    */
   takeOver(path: string): NativeArena;
   /** @throws Error `TLS` with a sentence when a file cannot be used */
-  certificates(files: CertificateFiles): NativeCertificates;
+  certificates(files: CertificateFiles, pems: CertificatePems): NativeCertificates;
   /** Loads the system's Lua 5.1, or the file that HENGE_LUA_LIBRARY names. False: there is no such library. */
   loadLua(): boolean;
 }

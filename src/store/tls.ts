@@ -10,12 +10,17 @@ export interface CertificateFiles {
   readonly mustClientsProve: boolean;
 }
 
+/** The content of those files. */
+export type CertificatePems = Readonly<Record<'cert' | 'key' | 'ca', string>>;
+
 /** A node's certificate and key, and the authorities that it trusts. */
 export interface NativeCertificates {
-  /** Reads the files again, for new connections. @throws Error `TLS`, and then everything stays as it was */
-  read(): void;
+  /** Replaces them, for new connections. @throws Error `TLS`, and then everything stays as it was */
+  read(pems: CertificatePems): void;
   /** Begins the encryption of a connection that this node opens. */
   dial(): NativeTlsStream;
+  /** The same for the other end. */
+  accept(): NativeTlsStream;
 }
 
 /** The encryption of one connection. It has no socket until a worker adopts the connection. */

@@ -1,5 +1,14 @@
 /** Makes folders, and replaces files. */
-import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  realpathSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
 
 /**
@@ -20,4 +29,16 @@ export function makeFolder(path: string): void {
 export function replaceFile(path: string, content: string, mode = 0o600): void {
   writeFileSync(`${path}.new`, content, { mode });
   renameSync(`${path}.new`, path);
+}
+
+/** Like `replaceFile`, but keeps links, mode and owner, so that a node can still read a file that root has changed. */
+export function rewriteFile(path: string, content: string): void {
+  const before = statSync(path, { throwIfNoEntry: false });
+  const target = before ? realpathSync(path) : path;
+  const draft = `${target}.new`;
+  writeFileSync(draft, content, { mode: 0o600 });
+  if (before && process.getuid?.() === 0) chownSync(draft, before.uid, before.gid);
+  // The mode must not open the file to another group.
+  if (before?.gid === statSync(draft).gid) chmodSync(draft, before.mode);
+  renameSync(draft, target);
 }

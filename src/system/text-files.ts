@@ -3,13 +3,47 @@
  * (Windows PowerShell's `>`), or Windows-1252, with any kind of line end.
  */
 import { isUtf8 } from 'node:buffer';
-import { readFileSync } from 'node:fs';
+import { closeSync, openSync, readSync, statSync } from 'node:fs';
 
 /** The characters of Windows-1252's bytes 0x80 to 0x9f. Node 20's TextDecoder reads them as Latin-1. */
 const WINDOWS_1252 = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ';
 
-/** @throws Error if the file cannot be read, or is not text */
-export const readText = (path: string): string => decodeText(readFileSync(path));
+/** Far more than any file of settings. It ends the reading of a log or a device that was named by mistake. */
+const FILE_BYTES_MAX = 16 * 2 ** 20;
+const CHUNK_BYTES = 65_536;
+
+/** @throws Error if the file cannot be read, is too long, or is not text */
+export const readText = (path: string, bytesMax?: number): string => decodeText(readBounded(path, bytesMax));
+
+/** For a file that a running node reads again. A pipe in its place would block the node. @throws Error */
+export function readWatched(path: string, bytesMax: number): Buffer {
+  if (!statSync(path).isFile()) throw new Error('it is not a regular file');
+  return readBounded(path, bytesMax);
+}
+
+/** Counts while it reads, since a pipe has no size. @throws Error */
+function readBounded(path: string, bytesMax = FILE_BYTES_MAX): Buffer {
+  const descriptor = openSync(path, 'r');
+  try {
+    const chunks: Buffer[] = [];
+    const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+    for (let total = 0; total <= bytesMax; ) {
+      const count = readSync(descriptor, chunk);
+      if (count === 0) return Buffer.concat(chunks);
+      chunks.push(Buffer.from(chunk.subarray(0, count)));
+      total += count;
+    }
+    throw new TooLongError(bytesMax);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+export class TooLongError extends Error {
+  constructor(bytesMax: number) {
+    super(`it is longer than ${bytesMax < 2 ** 20 ? `${bytesMax / 1_024} KiB` : `${bytesMax / 2 ** 20} MiB`}`);
+  }
+}
 
 /** The text with `\n` as its line end. Byte order marks are dropped, also those of files that were concatenated. */
 export function decodeText(bytes: Buffer): string {

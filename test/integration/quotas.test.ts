@@ -242,6 +242,17 @@ describe('quotas', LONG, () => {
     writeFileSync(file, 'quotas: [{ prefix: "shop:", min: 1mb }]');
     await expect.poll(prefixes, SOON).toBe('own:,shop:');
   });
+
+  test('a node that does not coordinate reports a quota file that is missing or not in force', LONG, async () => {
+    using folder = scratch();
+    const file = `${folder.path}/quotas.yaml`;
+    await using cluster = await TestCluster.startIn({ b: { words: [`--quota-file=${file}`] } }, 'a');
+    await cluster.startNode('b');
+    const status = () => expect.poll(async () => (await run(cluster, 'status')).stdout, { ...SOON, interval: 2_000 });
+    await status().toMatch(/not applied.*no such file/);
+    writeFileSync(file, 'quotas: [{ prefix: “shop:”, min: 1% }]');
+    await status().toMatch(/same --quota-file.*typographic quote/s);
+  });
 });
 
 describeBuilds(PRE_QUOTA_RELEASES, 'quotas in a cluster with a node of', (release) => {

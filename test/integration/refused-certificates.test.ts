@@ -1,8 +1,10 @@
 /** A node that refuses a certificate logs whose and why, and counts it. */
+
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:tls';
 import { expect, test } from 'vitest';
 import { scratch } from '../../rig/folders.js';
+import { readCertificateFiles } from '../../src/daemon/auth/certificate-files.js';
 import { dialPeer } from '../../src/daemon/auth/peer-dial.js';
 import { loadAddon } from '../../src/store/index.js';
 import { type Files, pemOf, TestAuthority } from '../support/certificates.js';
@@ -32,7 +34,11 @@ test('on the data port, the Redis port and the HTTP port, also that of a node', 
     const files = { certificate: cert, key, authorities: authority.file, mustClientsProve: true };
     const peer = { address: node.address, number: 1, self: { name: 'b', number: 2 }, secret: 'unused' };
     await expect(
-      dialPeer({ ...peer, certificates: loadAddon().certificates(files), timeoutMs: 30_000 }),
+      dialPeer({
+        ...peer,
+        certificates: loadAddon().certificates(files, readCertificateFiles(files)),
+        timeoutMs: 30_000,
+      }),
     ).rejects.toThrow();
   }
 

@@ -113,7 +113,8 @@ test('a link works with mutual TLS and the most prefixes, and its secrets appear
     expect(shown.join('')).not.toContain(secret);
   }
   const fewer = await region('add', 'eu', urlOf('link'), '--prefix=shop:1,shop:2', ...tlsWords());
-  expect(fewer.stdout).toMatch(/no longer follows shop:\*.*is one prefix.*other direction/s);
+  expect(fewer.stdout).toMatch(/no longer follows shop:\*.*other direction/s);
+  expect(fewer.stderr).toContain('is one prefix');
   expect(await region('add', 'eu', urlOf('link'), '--prefix=shop:', ...tlsWords())).toMatchObject({ status: 0 });
   const twice = await region('add', 'europe', urlOf('link'), '--prefix=shop:', ...tlsWords());
   expect(twice).toMatchObject({ status: 1, stderr: expect.stringContaining('follows it already, as eu') });

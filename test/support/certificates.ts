@@ -17,13 +17,14 @@ export class TestAuthority {
   readonly #folder: string;
   readonly #identity: Identity;
 
-  constructor(folder: string, name = 'authority', endsInMs = VALID_MS) {
+  /** With a `parent`, this is an intermediate authority. */
+  constructor(folder: string, name = 'authority', endsInMs = VALID_MS, parent?: TestAuthority) {
     this.#folder = folder;
     this.#identity = { name, key: freshKey() };
     const [from, until] = [new Date(Date.now() - DAY_MS), new Date(Date.now() + endsInMs)];
     writeFileSync(
       this.file,
-      certify({ ...this.#identity, purpose: 'authority', hosts: [], from, until }, this.#identity),
+      certify({ ...this.#identity, purpose: 'authority', hosts: [], from, until }, (parent ?? this).#identity),
     );
   }
 

@@ -39,7 +39,10 @@ export class TestRegion implements AsyncDisposable {
   }
 
   async follow(name: string, url: string, ...words: readonly string[]): Promise<void> {
-    expect(await this.henge('region', 'add', name, url, ...words)).toMatchObject({ status: 0, stderr: '' });
+    const stderr = words.some((word) => /^(--[a-z-]+=)?$/.test(word))
+      ? expect.stringMatching(/^Warning: the empty prefix.*\n$/)
+      : '';
+    expect(await this.henge('region', 'add', name, url, ...words)).toMatchObject({ status: 0, stderr });
   }
 
   async status(): Promise<RegionsStatus> {

@@ -4,7 +4,8 @@
  * An address that sends too many wrong passwords is locked out. Many clients may share that address, so a random
  * password, which cannot be guessed, is accepted all the same. Its check costs one hash, and so stalls nobody.
  *
- * The users file is read again when it changes. Users whose rights or passwords have changed lose their connections.
+ * The users file is read again when it changes. A connection is closed if its user's rights have changed, or if the
+ * password that it signed in with is gone.
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
@@ -28,7 +29,7 @@ import type { ProblemLog } from '../log/log.js';
 import { FailedLogins } from './failed-logins.js';
 import { type Rights, rightsOf } from './rights.js';
 import { type Entitled, EVERYTHING } from './roles.js';
-import { digestOf, ITERATIONS, readUsers, type User, type Users } from './users-file.js';
+import { byPassword, digestOf, ITERATIONS, readUsers, type User } from './users-file.js';
 
 /** The user of a node's own client. All nodes derive its password from their secret. The file cannot have this name. */
 const OWN_USER = '.node';
@@ -52,18 +53,21 @@ export interface Login {
 export interface Welcome {
   readonly rights: Rights;
   readonly proof: Buffer;
+  /** Undefined for a node's own client. */
+  readonly grant: User | undefined;
 }
 
 export class Authenticator {
   readonly #attempts = new FailedLogins();
-  #users: Users;
+  /** A *grant* is a user's rights with one of its passwords. */
+  #grants: ReadonlyMap<string, readonly User[]>;
   /** The last correct password of each user, as a hash, because browsers send the password with every request. */
   readonly #known = new WeakMap<User, Buffer>();
   readonly #hashKey = randomBytes(NONCE_BYTES);
   /** The last sign-in of each network. The next one waits for it, so parallel guesses cannot exceed the limits. */
   readonly #logins = new Map<string, Promise<unknown>>();
-  /** Called with the names of users whose rights or passwords have changed. */
-  onChanged: (names: ReadonlySet<string>) => void = () => {};
+  /** Called when the file was read again. */
+  onChanged: () => void = () => {};
 
   /** @throws Error when the file cannot be used */
   constructor(
@@ -73,7 +77,7 @@ export class Authenticator {
     /** Other nodes may still sign in with one of these. */
     private readonly previousSecrets: readonly string[] = [],
   ) {
-    this.#users = readUsers(file);
+    this.#grants = this.#read();
     watchFile(file, { interval: LOOK_MS, persistent: false }, this.#onFile);
   }
 
@@ -87,17 +91,26 @@ export class Authenticator {
   check(conversation: Conversation, proof: Buffer, address: string): Welcome | string {
     const { user } = conversation.hello;
     const mayTry = this.#attempts.mayTry(address, user);
-    if (!mayTry && this.#find(user)?.digest === undefined) return TOO_MANY;
-    const verifier = this.#verifiersOf(user).find((one) => isClientProof(proof, one, conversation));
+    const allowed = mayTry
+      ? this.#verifiersOf(user)
+      : this.#grantsOf(user).filter(({ digest }) => digest !== undefined);
+    const verifier = allowed.find((one) => isClientProof(proof, one, conversation));
     if (verifier === undefined) return mayTry ? this.#refuse(user, address) : TOO_MANY;
-    const rights = rightsOf(user === OWN_USER ? EVERYTHING : (this.#users[user] as Entitled));
-    return { rights, proof: serverProof(verifier.serverKey, conversation) };
+    const grant = user === OWN_USER ? undefined : (verifier as User);
+    return { rights: rightsOf(grant ?? EVERYTHING), proof: serverProof(verifier.serverKey, conversation), grant };
   }
 
-  /** Resolves to a sentence when the password is wrong. */
+  /** Whether the file still has the password and the rights of an earlier sign-in. */
+  stillGrants(user: string, grant: Entitled): boolean {
+    return this.#grantsOf(user).some((one) => isDeepStrictEqual(one, grant));
+  }
+
+  /** Resolves to the grant, or to a sentence when the password is wrong. */
   async login(login: Login): Promise<Entitled | string> {
-    const found = this.#find(login.user);
-    if (found?.digest !== undefined && isSame(found.digest, digestOf(login.password, found))) return found;
+    const found = this.#grantsOf(login.user).find(
+      (one) => one.digest && isSame(one.digest, digestOf(login.password, one)),
+    );
+    if (found !== undefined) return found;
     const network = networkOf(login.address);
     const next = () => this.#try(login);
     const outcome = (this.#logins.get(network) ?? Promise.resolve()).then(next, next);
@@ -123,8 +136,18 @@ export class Authenticator {
     return found;
   }
 
+  /** Only the first password can be a chosen one. */
   #find(user: string): User | undefined {
-    return Object.hasOwn(this.#users, user) ? this.#users[user] : undefined;
+    return this.#grantsOf(user)[0];
+  }
+
+  #grantsOf(user: string): readonly User[] {
+    return this.#grants.get(user) ?? [];
+  }
+
+  #read(): ReadonlyMap<string, readonly User[]> {
+    const users = readUsers(this.file, (message) => this.log.warn({ event: 'setting' }, message));
+    return new Map(Object.entries(users).map(([name, user]) => [name, byPassword(user)]));
   }
 
   #hashOf(password: string): Buffer {
@@ -147,16 +170,13 @@ export class Authenticator {
       const salt = this.#saltFor(user);
       return [this.secret, ...this.previousSecrets].map((one) => verifierOf(ownCredentials(one).password, salt, 1));
     }
-    const found = this.#find(user);
-    return found === undefined ? [] : [found];
+    return this.#grantsOf(user);
   }
 
   readonly #onFile: StatsListener = () => {
     try {
-      const [before, now] = [this.#users, readUsers(this.file)];
-      this.#users = now;
-      const names = new Set([...Object.keys(before), ...Object.keys(now)]);
-      this.onChanged(new Set([...names].filter((name) => !isDeepStrictEqual(before[name], now[name]))));
+      this.#grants = this.#read();
+      this.onChanged();
     } catch (error) {
       this.log.error({ event: 'users-refused', err: error }, 'the users file cannot be used: the old users stay');
     }

@@ -1,26 +1,31 @@
 /**
  * The certificates of a node: read when it starts, and again on SIGHUP and when their files change. The primary process
- * reads the files first. If it can use them, it tells the workers to read them too. Open connections keep the
- * certificates that they began with.
+ * alone reads the files. If nodes would accept them, it passes their content on, so a worker that restarts never meets
+ * refused files. Open connections keep the certificates that they began with.
  */
 
 import { type StatsListener, unwatchFile, watchFile } from 'node:fs';
 import type { CertificateState, Validity } from '../../status/reports.js';
-import { type CertificateFiles, loadAddon, type NativeCertificates } from '../../store/index.js';
-import { readText } from '../../system/text-files.js';
+import { type CertificateFiles, type CertificatePems, loadAddon, type NativeCertificates } from '../../store/index.js';
 import { type Config, ConfigError } from '../config/config.js';
 import type { Logger } from '../log/log.js';
+import { readCertificateFiles } from './certificate-files.js';
+import { lostNames, whyUnfit } from './certificate-fitness.js';
 import { validityOf, whyInvalid } from './validity.js';
 
 /** How often to check whether the files have changed. */
 const LOOK_MS = 2_000;
-/** The longest wait for a certificate that is not valid yet, because this machine's clock may be corrected. */
+/** Refused files are tried again, because their dates, their permissions or the clock may come right. */
 const RETRY_MS_MAX = 60_000;
 
 export class Certificates {
   readonly native: NativeCertificates;
   readonly #followers: (() => void)[] = [];
+  /** Why connections with other members fail since the last renewal. Set by membership/renewal-check.ts. */
+  whyPeersRefuse: string | undefined;
+  #pems: CertificatePems;
   #validity: Validity;
+  #whyUnfit: string | undefined;
   #whyNotRenewed: string | undefined;
   #retry: NodeJS.Timeout | undefined;
 
@@ -40,33 +45,39 @@ export class Certificates {
     readonly files: CertificateFiles,
     private readonly log: Logger,
   ) {
-    this.native = loadAddon().certificates(files);
-    this.#validity = validityOf(this.read());
+    this.#pems = readCertificateFiles(files);
+    this.native = loadAddon().certificates(files, this.#pems);
+    this.#validity = validityOf(this.#pems);
+    // A node without peers can serve with such a certificate, so it starts all the same.
+    if (this.state.whyInvalid === undefined) this.#whyUnfit = this.#judge(this.native, this.#pems);
     this.#tell();
     for (const path of this.#paths) watchFile(path, { interval: LOOK_MS, persistent: false }, this.#onChange);
   }
 
-  read(): { readonly cert: Buffer; readonly key: Buffer; readonly ca: Buffer } {
-    const { certificate, key, authorities } = this.files;
-    const pemOf = (path: string): Buffer => Buffer.from(readText(path));
-    return { cert: pemOf(certificate), key: pemOf(key), ca: pemOf(authorities) };
+  /** Those in use. */
+  read(): CertificatePems {
+    return this.#pems;
   }
 
   get state(): CertificateState {
     const validity = this.#validity;
-    return { ...validity, whyInvalid: whyInvalid(validity, Date.now()), whyNotRenewed: this.#whyNotRenewed };
+    return {
+      ...validity,
+      whyInvalid: whyInvalid(validity, Date.now()),
+      whyUnfit: this.#whyUnfit ?? this.whyPeersRefuse,
+      whyNotRenewed: this.#whyNotRenewed,
+    };
   }
 
   /** Reads the files again. When they cannot be used, the certificates that were read before stay in use. */
   renew(): void {
     clearTimeout(this.#retry);
+    this.#retry = undefined;
     try {
-      const validity = validityOf(this.read());
-      this.#refuseInvalid(validity);
-      this.native.read();
-      this.#validity = validity;
+      this.#adopt(readCertificateFiles(this.files));
       this.#whyNotRenewed = undefined;
     } catch (error) {
+      this.#retry ??= setTimeout(() => this.renew(), RETRY_MS_MAX).unref();
       this.#whyNotRenewed = (error as Error).message;
       this.log.error({ event: 'certificates-refused', err: error }, 'the new certificates cannot be used');
       return;
@@ -82,6 +93,27 @@ export class Certificates {
   close(): void {
     clearTimeout(this.#retry);
     for (const path of this.#paths) unwatchFile(path, this.#onChange);
+  }
+
+  #adopt(pems: CertificatePems): void {
+    const validity = validityOf(pems);
+    this.#refuseInvalid(validity);
+    const unfit = this.#judge(loadAddon().certificates(this.files, pems), pems);
+    const { names, isAll } = lostNames(this.#pems, pems);
+    const loss = `${this.files.certificate} no longer names ${names.join(', ')}, which clients may check`;
+    // Only certificates that work are worth keeping.
+    if (this.#whyUnfit === undefined && this.state.whyInvalid === undefined) {
+      if (unfit !== undefined) throw new Error(unfit);
+      if (isAll) throw new Error(`${loss}; to rename a node, keep an old name for one renewal`);
+    }
+    this.native.read(pems);
+    [this.#pems, this.#validity, this.#whyUnfit] = [pems, validity, unfit];
+    if (names.length > 0) this.log.warn({ event: 'certificate-names-lost', names }, loss);
+  }
+
+  #judge(native: NativeCertificates, pems: CertificatePems): string | undefined {
+    const why = whyUnfit(native, pems);
+    return why && `nodes refuse the certificate in ${this.files.certificate}: ${why}`;
   }
 
   /** An issuer whose clock is ahead makes certificates that become valid later: those are read again then. */
@@ -102,7 +134,7 @@ export class Certificates {
 
   readonly #onChange: StatsListener = (now, before) => {
     // A file that is gone is about to be replaced.
-    if (now.mtimeMs !== 0 && (now.mtimeMs !== before.mtimeMs || now.ino !== before.ino)) this.renew();
+    if (now.ino !== 0 && (now.ctimeMs !== before.ctimeMs || now.ino !== before.ino)) this.renew();
   };
 
   #tell(): void {

@@ -1,12 +1,18 @@
 /** Secrets by which the nodes of a cluster know each other; membership/cluster-secret.ts says which ones count. */
+
+import { isUtf8 } from 'node:buffer';
 import { createHash, randomBytes } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
+import { pastedMarkIn } from '../../formats/pasted.js';
 import { reasonOf } from '../../protocol/index.js';
-import { utf16Of } from '../../system/text-files.js';
+import { TooLongError, utf16Of } from '../../system/text-files.js';
 import { ConfigError } from '../config/config.js';
 
 const SECRET_CHARACTERS_MIN = 16;
 const SECRET_BYTES = 32;
+/** Ends the reading of a device such as /dev/urandom. */
+const FILE_BYTES_MAX = 16 * 2 ** 20;
 
 /** Begins a line, and ends the secret before it. A line end alone does not: a secret may have several lines. */
 const PREVIOUS = 'previous-secret:';
@@ -33,7 +39,8 @@ export const secretFingerprint = (secret: string): string =>
 export async function secretsInFile(file: string, warn?: (message: string) => void): Promise<Secrets> {
   let content: Buffer;
   try {
-    content = await readFile(file);
+    content = await buffer(createReadStream(file, { end: FILE_BYTES_MAX }));
+    if (content.length > FILE_BYTES_MAX) throw new TooLongError(FILE_BYTES_MAX);
   } catch (cause) {
     throw new ConfigError(`--secret-file cannot be read: ${reasonOf(cause)}`);
   }
@@ -41,6 +48,9 @@ export async function secretsInFile(file: string, warn?: (message: string) => vo
     warn?.(`--secret-file ${file} looks like UTF-16 and is not decoded; give every node an exact copy of this file`);
   }
   const secrets = secretsIn(content.toString('utf8'));
+  const isText = isUtf8(content) && utf16Of(content) === undefined;
+  const mark = isText ? pastedMarkIn(secrets.join('\n').replaceAll('\r', '')) : undefined;
+  if (mark !== undefined) warn?.(`--secret-file ${file} has ${mark}, which counts as a part of the secret`);
   if (secrets.every(({ length }) => length >= SECRET_CHARACTERS_MIN)) return secrets;
   throw new ConfigError(`--secret-file ${file}: a secret has at least ${SECRET_CHARACTERS_MIN} characters`);
 }

@@ -1,18 +1,25 @@
 /** Reads and writes the users file of `henge user`. It has verifiers in place of passwords. */
+
 import { createHmac, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { withEntry, withoutComments } from '../../formats/json-comments.js';
+import { repeatedKeys, withEntry, withoutComments } from '../../formats/json-comments.js';
+import { pastedHint, visibly } from '../../formats/pasted.js';
+import { prefixDoubt } from '../../formats/prefixes.js';
 import { SALT_BYTES, verifierOf } from '../../protocol/index.js';
-import { replaceFile } from '../../system/files.js';
-import { readText } from '../../system/text-files.js';
+import { rewriteFile } from '../../system/files.js';
+import { decodeText, readText, readWatched } from '../../system/text-files.js';
 import { type Config, ConfigError } from '../config/config.js';
 import { REGION_ROLE, USER_ROLES } from './roles.js';
 
 /** Enough for the long random passwords of `henge user`. It costs a client some 10 ms, once. */
 export const ITERATIONS = 16_384;
 const PASSWORD_BYTES = 18;
+/** Some 40,000 users. Every worker parses the file at each change. */
+const FILE_BYTES_MAX = 16 * 2 ** 20;
+/** A script may have made the same mistake for every user. */
+const WARNINGS_MAX = 20;
 
 const bytes = z.codec(z.base64().min(1), z.instanceof(Buffer), {
   decode: (text) => Buffer.from(text, 'base64'),
@@ -30,19 +37,40 @@ const User = z.object({
   serverKey: bytes,
   /** A quick hash of the password. Only a random password has one, since nobody can guess it at any speed. */
   digest: bytes.optional(),
+  /**
+   * The new password during a rotation. It shares the salt, since a client gets only one with its challenge. Releases
+   * up to 0.4.0 ignore this key, and go on with the old password.
+   */
+  next: z.object({ storedKey: bytes, serverKey: bytes, digest: bytes }).optional(),
 });
 const Users = z.record(z.string().regex(/^[A-Za-z0-9_-][A-Za-z0-9._@-]{0,63}$/), User);
 export type User = z.infer<typeof User>;
 export type Users = z.infer<typeof Users>;
 
-/** @throws Error with a sentence */
-export function readUsers(file: string): Users {
+/** `warn` hears of all that is ignored, or probably not meant. @throws Error with a sentence */
+export function readUsers(file: string, warn?: (message: string) => void): Users {
+  let text = '';
   try {
-    return Users.parse(JSON.parse(withoutComments(readText(file))));
+    text = withoutComments(decodeText(readWatched(file, FILE_BYTES_MAX)));
+    const written = JSON.parse(text);
+    const users = Users.parse(written);
+    if (warn) for (const doubt of doubtsAbout(text, written).slice(0, WARNINGS_MAX)) warn(`${file}: ${doubt}`);
+    return users;
   } catch (cause) {
     const why = cause instanceof z.ZodError ? z.prettifyError(cause) : (cause as Error).message;
-    throw new Error(`${file} cannot be used: ${why}`, { cause });
+    throw new Error(`${file} cannot be used${pastedHint(text)}: ${why}`, { cause });
   }
+}
+
+function doubtsAbout(text: string, written: Record<string, Pick<User, 'prefixes'>>): string[] {
+  const ofUsers = Object.entries(written).flatMap(([name, user]) => {
+    const unknown = Object.keys(user).filter((key) => !Object.hasOwn(User.shape, key));
+    // The empty prefix alone is how the file says "all keys".
+    const ofPrefixes = user.prefixes.some(Boolean) ? user.prefixes.flatMap((prefix) => prefixDoubt(prefix) ?? []) : [];
+    const doubts = [...unknown.map((key) => `the key ${visibly(key)} is ignored`), ...ofPrefixes];
+    return doubts.map((doubt) => `user ${name}: ${doubt}`);
+  });
+  return [...repeatedKeys(text).map((key) => `${visibly(key)} is there twice, and only the last counts`), ...ofUsers];
 }
 
 /** @throws ConfigError if the node has a users file that cannot be used */
@@ -56,7 +84,7 @@ export function checkUsers({ users }: Config): void {
 
 /** @throws Error */
 export function writeUsers(file: string, users: Users): void {
-  replaceFile(file, usersText(existsSync(file) ? file : undefined, users));
+  rewriteFile(file, usersText(existsSync(file) ? file : undefined, users));
 }
 
 /** The content of a users file. If `file` has comments, its text is edited, so that they stay. @throws Error */
@@ -76,13 +104,25 @@ export function userWith(password: string, { roles, prefixes }: Pick<User, 'role
   return { roles, prefixes, ...verifierOf(password, salt, ITERATIONS) };
 }
 
-/** A user with a new password of 144 random bits, which needs no escapes in a URL or a shell. */
+/** 144 random bits, which need no escapes in a URL or a shell. */
+const freshPassword = (): string => randomBytes(PASSWORD_BYTES).toString('base64url');
+
 export function freshUser(rights: Pick<User, 'roles' | 'prefixes'>): { user: User; password: string } {
-  const password = randomBytes(PASSWORD_BYTES).toString('base64url');
+  const password = freshPassword();
   const user = userWith(password, rights);
   return { user: { ...user, digest: digestOf(password, user) }, password };
 }
 
+/** The user with a second password. */
+export function withNextPassword(user: User): { user: User; password: string } {
+  const password = freshPassword();
+  const { storedKey, serverKey } = verifierOf(password, user.salt, user.iterations);
+  return { user: { ...user, next: { storedKey, serverKey, digest: digestOf(password, { storedKey }) } }, password };
+}
+
+/** The user once for each of its passwords, the oldest first. */
+export const byPassword = ({ next, ...user }: User): User[] => (next ? [user, { ...user, ...next }] : [user]);
+
 /** Covers the verifier, so that a digest which is left behind beside another verifier admits nobody. */
-export const digestOf = (password: string, { storedKey }: User): Buffer =>
+export const digestOf = (password: string, { storedKey }: Pick<User, 'storedKey'>): Buffer =>
   createHmac('sha256', storedKey).update(`henge digest ${password}`).digest();

@@ -4,12 +4,11 @@
  */
 
 import { X509Certificate } from 'node:crypto';
+import { certificatesIn } from '../../formats/pem.js';
 import type { Validity } from '../../status/reports.js';
 
-const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
-
 /** `cert` is the node's certificate, followed by intermediate ones. @throws Error if it has no certificate */
-export function validityOf({ cert, ca }: { readonly cert: Buffer; readonly ca: Buffer }): Validity {
+export function validityOf({ cert, ca }: Readonly<Record<'cert' | 'ca', Buffer | string>>): Validity {
   const own = new X509Certificate(cert);
   const [trusted, intermediates] = [certificatesIn(ca), certificatesIn(cert).slice(1)];
   const ends: number[] = [];
@@ -25,7 +24,13 @@ export function validityOf({ cert, ca }: { readonly cert: Buffer; readonly ca: B
   }
   const authorityUntilMs = ends.length > 0 ? Math.min(...ends) : undefined;
   const dates = { fromMs: Date.parse(own.validFrom), untilMs: endOf(own) };
-  return { subject: own.subject, ...dates, authorityUntilMs, trustedUntilMs: nextEndOf(trusted) };
+  // cert-manager leaves the subject empty unless a common name is asked for.
+  return {
+    subject: own.subject || (own.subjectAltName ?? ''),
+    ...dates,
+    authorityUntilMs,
+    trustedUntilMs: nextEndOf(trusted),
+  };
 }
 
 /** When the next authority of a bundle expires. @throws Error for a damaged certificate */
@@ -46,8 +51,5 @@ export function whyInvalid(validity: Validity, nowMs: number): string | undefine
   if (nowMs > authorityUntilMs) return `the certificate's authority expired at ${date(authorityUntilMs)}`;
   return nowMs < fromMs ? `the certificate is not valid before ${date(fromMs)}` : undefined;
 }
-
-const certificatesIn = (pem: Buffer): X509Certificate[] =>
-  (pem.toString().match(PEM_CERTIFICATE) ?? []).map((block) => new X509Certificate(block));
 
 const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);

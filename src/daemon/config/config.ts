@@ -5,11 +5,13 @@
  * The flag `--max-value`, the variable HENGE_MAX_VALUE and the file's key `maxValue` are the same option. All values
  * are checked here, so other code can trust them.
  */
+
 import { hostname } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
 import { NodeName } from '../../cluster/index.js';
 import { formatHostPort, isLoopback, isWildcard, parseHostPort } from '../../formats/addresses.js';
+import { pastedNote } from '../../formats/pasted.js';
 import { isOneEditApart, suggestionFor } from '../../formats/spelling.js';
 import { parseDuration, parseSize, sizeAdvice, ungrouped } from '../../formats/units.js';
 import { bytes } from '../../formats/wording.js';
@@ -264,7 +266,7 @@ export function loadConfig({ flags, environment }: ConfigInput): LoadedConfig {
   if (!parsed.success) {
     const mistakes = parsed.error.issues.map(({ path: [name], message }) => {
       const { place = `the default of ${String(name)}`, text = '' } = chosen.get(name as OptionName) ?? {};
-      return `${place}: ${JSON.stringify(text)} ${message}`;
+      return `${place}: ${JSON.stringify(text)}${pastedNote(text)} ${message}`;
     });
     throw new ConfigError(mistakes.join('\n'));
   }
@@ -305,7 +307,7 @@ function settingsInFile(file: string, warn: (message: string) => void): Setting[
         key,
         OPTIONS.map(({ name }) => name),
       );
-      throw new ConfigError(`file ${file}: there is no option ${JSON.stringify(key)}${hint}`);
+      throw new ConfigError(`file ${file}: there is no option ${JSON.stringify(key)}${pastedNote(key)}${hint}`);
     }
     const { option, argument } = known;
     const place = `file ${file}, key ${key}`;

@@ -2,10 +2,13 @@
  * Turns a value as it was written in a flag, a variable or a file into the plain form that the options' schema checks.
  * The option's argument in `--help` tells the kind of value.
  */
+
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { pastedMarkIn, visibly } from '../../formats/pasted.js';
 import { homeFolder } from '../../system/home.js';
 import { ConfigError } from './error.js';
+import { maskPasswords } from './registry-location.js';
 
 const QUOTED = /^(?:"(.*)"|'(.*)'|“(.*)”|‘(.*)’)$/s;
 const BARE_NUMBER = /^\d+(\.\d+)?$/;
@@ -25,6 +28,9 @@ const isPath = (argument?: string): boolean => argument === 'FILE' || argument =
 
 export function plainValue(written: string, argument: string | undefined, warn: Warn): string {
   const text = written.trim();
+  // Values of other kinds are parsed, and refused if they are wrong.
+  const mark = isVerbatim(argument) || /^dir:|HOST/.test(argument ?? '') ? pastedMarkIn(text) : undefined;
+  if (mark !== undefined) warn(`${visibly(maskPasswords(text))} is taken literally: it has ${mark}`);
   if (isPath(argument)) return expandHome(text, warn);
   if (argument?.startsWith('dir:')) {
     return text.replace(/^dir:\s*(.+)/, (_, path: string) => `dir:${expandHome(path, warn)}`);

@@ -51,9 +51,9 @@ export class HttpPort {
     this.address = config.http;
     this.refusals = new Refusals(log);
     this.#pages = new Pages(parts);
-    this.#pems = certificates && pemsOf(certificates);
+    this.#pems = certificates?.read();
     certificates?.follow(() => {
-      this.#pems = pemsOf(certificates);
+      this.#pems = certificates.read();
       tell(this.#thread, { kind: 'certificates', pems: this.#pems });
     });
   }
@@ -130,8 +130,3 @@ export class HttpPort {
 }
 
 const tell = (thread: Worker | undefined, message: ToHttp): void => thread?.postMessage(message);
-
-function pemsOf(certificates: Certificates): Pems {
-  const { cert, key, ca } = certificates.read();
-  return { cert: String(cert), key: String(key), ca: String(ca) };
-}

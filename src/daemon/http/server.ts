@@ -7,7 +7,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import type { OwnSide } from '../ipc/own-client.js';
+import { type OwnSide, renewOwn } from '../ipc/own-client.js';
 import type { ProblemLog } from '../log/log.js';
 import type { HttpRefusals } from '../log/refused-connections.js';
 import type { Budget, Budgets } from './budget.js';
@@ -114,6 +114,12 @@ export class HttpServer {
   /** The workers serve: all paths are available from now on. */
   begin(own: OwnSide): void {
     this.#own = own;
+  }
+
+  /** Returns the certificates with the port's ticket keys. */
+  renewCertificates(pems: Pems): Pems | undefined {
+    renewOwn(this.#own, pems);
+    return this.tls?.renew(pems);
   }
 
   /** Answers the requests in flight, and closes all connections. */

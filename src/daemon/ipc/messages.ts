@@ -19,7 +19,7 @@ import type { HealthReport } from '../../status/health.js';
 import type { Past } from '../../status/history.js';
 import type { RegionAnswer } from '../../status/region-responses.js';
 import type { SlotSample, Traffic } from '../../status/reports.js';
-import type { CertificateFiles, ConnectionCounts, Io } from '../../store/index.js';
+import type { CertificateFiles, CertificatePems, ConnectionCounts, Io } from '../../store/index.js';
 import type { UsageReport } from '../../usage/report.js';
 import type { Config } from '../config/config.js';
 import type { Ports } from '../config/ports.js';
@@ -48,6 +48,8 @@ export interface WorkerBoot {
   readonly previousSecrets?: readonly string[];
   /** Undefined: this cluster does not use TLS. */
   readonly certificateFiles?: CertificateFiles | undefined;
+  /** Their last content that the primary process has accepted. */
+  readonly pems?: CertificatePems | undefined;
 }
 
 /** By feature: the names of the live members without it (membership/feature-gate.ts). */
@@ -59,7 +61,7 @@ export interface LackingMembers {
 }
 
 /** What has changed since `boot`. */
-export type WorkerNews = Partial<Pick<WorkerBoot, 'config' | 'health' | 'topology' | 'lagLimits' | 'lacking'>>;
+export type WorkerNews = Partial<Pick<WorkerBoot, 'config' | 'health' | 'topology' | 'lagLimits' | 'lacking' | 'pems'>>;
 
 /** From one worker to the others of its node, during a rebalance. */
 export type SiblingMessage =
@@ -71,8 +73,6 @@ export type ToWorker =
   /** The answer to `awake`. */
   | { readonly kind: 'boot'; readonly boot: WorkerBoot }
   | ({ readonly kind: 'news' } & WorkerNews)
-  /** The certificate files have changed, and the primary process could read them. */
-  | { readonly kind: 'certificates' }
   | { readonly kind: 'operated'; readonly id: number; readonly outcome: OperatorOutcome }
   /** Asks for the node's usage by the keys with these prefixes, for its metrics. */
   | { readonly kind: 'usage'; readonly id: number; readonly within: readonly string[] }

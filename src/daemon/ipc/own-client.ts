@@ -3,8 +3,7 @@
  * while, because a client that nobody uses still costs CPU at every new epoch.
  */
 import type { ConnectOptions, Henge } from '../../client/index.js';
-import type { CertificateFiles } from '../../store/index.js';
-import { readText } from '../../system/text-files.js';
+import type { CertificatePems } from '../../store/index.js';
 
 /** An open dashboard asks more often than this. */
 const IDLE_MS_MAX = 30_000;
@@ -13,26 +12,26 @@ const IDLE_MS_MAX = 30_000;
 export interface OwnSide {
   readonly seed: string;
   readonly name: string;
-  /** Undefined: without TLS. */
-  readonly certificateFiles: CertificateFiles | undefined;
+  /** Undefined: without TLS. All clients of a thread share this object, and `renewOwn` changes it. */
+  readonly pems: CertificatePems | undefined;
   readonly credentials: { readonly user: string; readonly password: string };
   /** Other nodes may not know the credentials yet, because the secret is being replaced. */
   readonly isForwarded?: boolean;
 }
 
+/** Gives renewed certificates to the next connections of this side's clients. */
+export function renewOwn(side: OwnSide | undefined, renewed: CertificatePems | undefined): void {
+  if (side?.pems && renewed) Object.assign(side.pems, { cert: renewed.cert, key: renewed.key, ca: renewed.ca });
+}
+
 /** Connects. Over TLS it trusts any certificate of the cluster's authority, whatever its host names are. */
 export async function connectTo(
-  { seed, name, certificateFiles: files, credentials, isForwarded }: OwnSide,
+  { seed, name, pems, credentials, isForwarded }: OwnSide,
   more: ConnectOptions,
 ): Promise<Henge> {
   // Most nodes never need a client.
   const { Henge } = await import('../../client/index.js');
-  const tls = files && {
-    ca: readText(files.authorities),
-    cert: readText(files.certificate),
-    key: readText(files.key),
-    checkServerIdentity: () => undefined,
-  };
+  const tls = pems && (() => ({ ...pems, checkServerIdentity: () => undefined }));
   // The seed is this node, which reaches no more members than this client does.
   const forward = isForwarded ? 'always' : 'never';
   return Henge.connect({ seeds: [seed], forward, name, tls, ...credentials, ...more });

@@ -3,7 +3,9 @@
  * limits are checked within the compare-and-set, so two changes at once cannot exceed them together.
  *
  * Only the coordinator applies its file. Nodes get a new file at different times, and would undo each other's changes.
+ * The others read theirs too, and warn if it is unusable or not in force.
  */
+
 import {
   bytesOfLimit,
   type ControlPlane,
@@ -14,6 +16,7 @@ import {
   QuotaRecord,
   type RegistryRecord,
 } from '../../cluster/index.js';
+import { prefixDoubt } from '../../formats/prefixes.js';
 import { reasonOf } from '../../protocol/index.js';
 import type { MemoryKinds } from '../../ring/index.js';
 import type { QuotaFacts } from '../../status/health.js';
@@ -31,7 +34,7 @@ import type { Asker } from '../ipc/messages.js';
 import type { Logger } from '../log/log.js';
 import { changeRecord, counterAfter, type RecordStore } from '../registry/records.js';
 import { membersWithout } from './feature-gate.js';
-import { readQuotaFile } from './quota-file.js';
+import { QuotaFile } from './quota-file.js';
 
 export interface QuotaParts {
   readonly name: string;
@@ -43,6 +46,9 @@ export interface QuotaParts {
   readonly memories: () => Promise<ReadonlyMap<string, MemoryKinds>>;
 }
 
+/** The coordinator looks at its file as often, and needs a moment to apply it. */
+const DIFFERING_LOOKS_MAX = 2;
+
 type Change = (quotas: readonly Quota[]) => readonly Quota[];
 
 export class Quotas {
@@ -51,12 +57,22 @@ export class Quotas {
   #isFollowingFile = false;
   #whyFileUnused: string | undefined;
   #isRecordDamaged = false;
+  #differingLooks = 0;
+  #fileDoubt: string | undefined;
+  readonly #file: QuotaFile | undefined;
 
-  constructor(private readonly parts: QuotaParts) {}
+  constructor(private readonly parts: QuotaParts) {
+    this.#file = parts.file === undefined ? undefined : new QuotaFile(parts.file);
+  }
 
   get facts(): QuotaFacts {
     const ignoredBy = this.#known.quotas.length > 0 ? this.#olderNodes : [];
-    return { ignoredBy, whyFileUnused: this.#whyFileUnused, isRecordDamaged: this.#isRecordDamaged };
+    return {
+      ignoredBy,
+      whyFileUnused: this.#whyFileUnused,
+      fileDoubt: this.#fileDoubt,
+      isRecordDamaged: this.#isRecordDamaged,
+    };
   }
 
   /** Takes what the registry's watch reports. */
@@ -90,14 +106,19 @@ export class Quotas {
   /** Makes the record agree with the file. Never rejects: a mistake becomes a warning, and changes nothing. */
   async followFile(): Promise<void> {
     const { file, plane, log } = this.parts;
-    if (!plane.isCoordinator) this.#whyFileUnused = undefined;
-    if (file === undefined || !plane.isCoordinator || this.#isFollowingFile) return;
+    if (this.#file === undefined || this.#isFollowingFile) return;
     this.#isFollowingFile = true;
     try {
-      const declared = readQuotaFile(file);
+      const declared = this.#file.read();
+      this.#fileDoubt = declared.map(({ prefix }) => prefixDoubt(prefix)).find(Boolean);
       const isKept = ({ prefix, isDeclared }: Quota) => !isDeclared && !declared.some((one) => one.prefix === prefix);
       const change: Change = (before) => sorted([...before.filter(isKept), ...declared]);
-      if (!isSame(change(this.#known.quotas), this.#known.quotas)) {
+      const differs = !isSame(change(this.#known.quotas), this.#known.quotas);
+      this.#differingLooks = differs && !plane.isCoordinator ? this.#differingLooks + 1 : 0;
+      if (this.#differingLooks > DIFFERING_LOOKS_MAX) {
+        refuse(`${file} differs from the coordinator's quotas; give all nodes the same --quota-file`);
+      }
+      if (differs && plane.isCoordinator) {
         await this.#change(change);
         log.info({ event: 'quota-file', file, quotas: declared.length }, `the quotas of ${file} are applied`);
       }

@@ -47,7 +47,7 @@ import { readLoads, readMemories, readPresent } from '../http/figures.js';
 import type { NodeState } from '../http/node-state.js';
 import { HttpPort } from '../http/port.js';
 import type { Asker, LackingMembers } from '../ipc/messages.js';
-import { OwnClient } from '../ipc/own-client.js';
+import { OwnClient, renewOwn } from '../ipc/own-client.js';
 import { logClusterEvent } from '../log/cluster-events.js';
 import type { Logger } from '../log/log.js';
 import { changesOf } from '../log/member-events.js';
@@ -65,6 +65,7 @@ import { changeMember, checkWeight, whereaboutsOf } from '../membership/member-r
 import { operate } from '../membership/operator-commands.js';
 import { type Prober, probeMember } from '../membership/probe.js';
 import { Quotas } from '../membership/quotas.js';
+import { RenewalCheck } from '../membership/renewal-check.js';
 import { NODE_REGIONS_ENV } from '../regions/node-env.js';
 import { Regions } from '../regions/regions.js';
 import { boundedRetry } from '../registry/retry.js';
@@ -81,6 +82,7 @@ const REFUSALS_LOOK_MS = 1_000;
 
 export class Daemon implements NodeState {
   readonly #prober: Prober;
+  readonly #renewalCheck: RenewalCheck | undefined;
   readonly #plane: ControlPlane;
   readonly #supervisor: Supervisor;
   readonly #leaving: Leaving;
@@ -173,7 +175,8 @@ export class Daemon implements NodeState {
       limitLag: (lagLimits) => this.#supervisor.tell({ lagLimits }),
       workersCounter: () => this.#supervisor.sharingCounter,
     });
-    certificates?.follow(() => this.#supervisor.readCertificates());
+    certificates?.follow(() => this.#supervisor.tell({ pems: certificates.read() }));
+    this.#renewalCheck = certificates && new RenewalCheck(certificates, this.#prober);
     this.#supervisor = new Supervisor({
       arena,
       log,
@@ -189,6 +192,7 @@ export class Daemon implements NodeState {
         secret,
         previousSecrets,
         certificateFiles: certificates?.files,
+        pems: certificates?.read(),
       },
       onWorkers: () => this.#writePidFile(),
       onReport: (report) => this.#plane.onReport(report),
@@ -392,10 +396,11 @@ export class Daemon implements NodeState {
     const own = {
       seed: addresses.data,
       name: `http of ${config.name}`,
-      certificateFiles: face.certificates?.files,
+      pems: face.certificates && { ...face.certificates.read() },
       credentials: ownCredentials(membership.secret),
       isForwarded: config.users !== undefined && membership.previousSecrets.length > 0,
     };
+    face.certificates?.follow(() => renewOwn(own, face.certificates?.read()));
     this.#client = new OwnClient(own, { deadlineMs: ANSWER_MS_MAX });
     face.http.show(this, own);
     face.health.starting('waiting for the registry to show this node as alive');
@@ -419,6 +424,9 @@ export class Daemon implements NodeState {
       void this.#writeCheck.look(this.#plane.member.hasLease);
       void this.#losses.flush();
       void this.#quotas.followFile();
+      void this.#renewalCheck?.look(
+        [...this.#plane.records.memberRecords.values()].filter(({ name }) => this.#plane.alive.has(name)),
+      );
       if (this.#plane.isCoordinator) this.#forgetFormerMembers();
     });
     const [slots, { workers }, http] = [this.#slotsLed, config, formatHostPort(face.http.address)];

@@ -226,10 +226,6 @@ export class Supervisor {
     this.tell({ config: { ...this.#boot.config, logLevel } });
   }
 
-  readCertificates(): void {
-    this.#tellAll({ kind: 'certificates' });
-  }
-
   tellHealth(health: HealthReport): void {
     if (!isDeepStrictEqual(health, this.#boot.health)) this.tell({ health });
   }

@@ -49,6 +49,7 @@ export interface RelayNews {
   readonly record: RegionsRecord;
   readonly logBytesMax: number;
   readonly oldMember: string | undefined;
+  readonly pems: OwnSide['pems'];
 }
 
 export interface RelayBoot {

@@ -158,6 +158,7 @@ export class Regions {
       record,
       logBytesMax: config.regionLog ?? Math.floor(share / LOG_PART),
       oldMember: this.#oldMember,
+      pems: own.pems && { ...own.pems },
     };
     if (this.#thread !== undefined) {
       if (!isDeepStrictEqual(news, this.#thread.news)) this.#thread.handle.tell(news);

@@ -3,7 +3,7 @@
 import { randomInt } from 'node:crypto';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { Relay } from '../../regions/index.js';
-import { connectTo } from '../ipc/own-client.js';
+import { connectTo, renewOwn } from '../ipc/own-client.js';
 import { nextJournalsOf } from './next-journals.js';
 import { connectOrigin } from './origin.js';
 import type { RelayBoot, RelayGap, RelayNews } from './parts.js';
@@ -16,6 +16,7 @@ let relay: Relay | undefined;
 
 port.on('message', (latest: RelayNews) => {
   news = latest;
+  renewOwn(own, latest.pems);
   relay?.adopt(latest.record);
 });
 

@@ -39,6 +39,7 @@ import type { Authenticator } from '../auth/authenticator.js';
 import { clusterIdOf } from '../auth/peer-dial.js';
 import { checkPeer, peerChallenge } from '../auth/peer-secret.js';
 import type { Rights } from '../auth/rights.js';
+import type { Entitled } from '../auth/roles.js';
 import type { WorkerBoot } from '../ipc/messages.js';
 import { Inventory } from './inventory.js';
 
@@ -65,6 +66,8 @@ export interface Guest {
   role?: number;
   /** The user that a client signs in as. */
   user?: string;
+  /** The password and the rights that it has signed in with. */
+  grant?: Entitled | undefined;
   /** Undefined: no limits. */
   rights?: Rights | undefined;
 }
@@ -234,6 +237,7 @@ export class Control {
     if (typeof outcome === 'string') return last(Status.REFUSED, id, outcome);
     guest.isGreeted = true;
     guest.rights = 'rights' in outcome ? outcome.rights : undefined;
+    guest.grant = 'grant' in outcome ? outcome.grant : undefined;
     const answer = Buffer.concat([outcome.proof, Buffer.from(this.boot.self.name)]);
     const frame = responseFrame({ status: Status.OK, id, extras: this.#helloExtras(agreement), value: answer });
     return { frame, isWelcome: true };

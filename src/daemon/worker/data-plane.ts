@@ -8,11 +8,13 @@
  *                   │                               entry.ts, redis-port.ts: FORWARD, passwords of Redis clients
  *                   └── greet(), answer(), publish() ...
  */
+
 import { createServer, type Server, type Socket } from 'node:net';
 import { type ClusterSide, Dispatcher, type ForwardingEntry } from '../../cluster/index.js';
 import { Opcode, Role, Status, textFrame } from '../../protocol/index.js';
 import type { ControlFrame, EngineOptions, Io, NativeTlsStream, NativeWorker } from '../../store/index.js';
 import { until } from '../../system/until.js';
+import type { Authenticator } from '../auth/authenticator.js';
 import type { WorkerReport } from '../ipc/messages.js';
 import type { RefusalCounts } from '../log/refused-connections.js';
 import { TrafficMeter } from '../telemetry/traffic.js';
@@ -86,10 +88,10 @@ export class DataPlane {
     return { ...this.parts.native.connections(), cpuSeconds: (user + system) / 1e6 };
   }
 
-  /** Closes the connections of these users, so that they have to sign in again. */
-  dismissUsers(names: ReadonlySet<string>): void {
-    for (const [connection, { user }] of this.#guests) {
-      if (user !== undefined && names.has(user)) this.parts.native.hangUp(connection);
+  /** Closes the connections whose password or rights have changed, so that they have to sign in again. */
+  dismissRevoked(users: Authenticator): void {
+    for (const [connection, { user = '', grant }] of this.#guests) {
+      if (grant !== undefined && !users.stillGrants(user, grant)) this.parts.native.hangUp(connection);
     }
   }
 

@@ -68,6 +68,7 @@ export class RedisPort {
       return this.native.login(connection, Buffer.from(outcome === TOO_MANY ? `ERR ${TOO_MANY}` : WRONG_PASSWORD));
     }
     guest.user = user;
+    guest.grant = outcome;
     const { roles, prefixes } = rightsOf(outcome);
     this.native.login(connection, ACCEPTED, roles, prefixes);
   }

@@ -14,7 +14,14 @@ import { once } from 'node:events';
 import { DROP_DELAY_MS, type NodeRole, SlotSets, type TopologyMember, WorkerCore } from '../../cluster/index.js';
 import { Role, reasonOf } from '../../protocol/index.js';
 import { ORPHANED } from '../../status/health.js';
-import { loadAddon, type NativeCertificates, type NativeWorker, SIBLING, SlotFlag } from '../../store/index.js';
+import {
+  type CertificatePems,
+  loadAddon,
+  type NativeCertificates,
+  type NativeWorker,
+  SIBLING,
+  SlotFlag,
+} from '../../store/index.js';
 import { Beat, monotonicMs } from '../../system/clock.js';
 import { surviveClosedTerminal } from '../../system/closed-terminal.js';
 import { optimizeLater } from '../../system/compiler.js';
@@ -84,7 +91,7 @@ class NodeWorker {
   #isDraining = false;
 
   constructor(private readonly boot: WorkerBoot) {
-    const { config, self, secret, certificateFiles } = boot;
+    const { config, self, secret, certificateFiles, pems } = boot;
     const arena = this.#addon.attach(boot.arenaPath);
     this.#native = arena.worker();
     this.#native.limitSlow(Math.round(config.slowThreshold * 1_000));
@@ -92,7 +99,7 @@ class NodeWorker {
     const inspector = new Inspector({ native: this.#native, arena, startedAtMs: boot.startedAtMs });
     this.#operators = new OperatorEndpoint(tell, () => SlotSets.read(this.#native).led, inspector);
     this.#inspector = inspector;
-    this.#certificates = certificateFiles && this.#addon.certificates(certificateFiles);
+    this.#certificates = certificateFiles && pems && this.#addon.certificates(certificateFiles, pems);
     this.#core = new WorkerCore({
       self: { ...self, incarnation: arena.incarnation },
       onPartition: config.onPartition,
@@ -142,7 +149,7 @@ class NodeWorker {
       farewellMs: config.farewell,
       certificates: this.#certificates,
     });
-    if (users !== undefined) users.onChanged = (names) => this.#plane.dismissUsers(names);
+    if (users !== undefined) users.onChanged = () => this.#plane.dismissRevoked(users);
   }
 
   /** Adds its message listener before its first `await`, so that it misses no message after `boot`. */
@@ -206,7 +213,8 @@ class NodeWorker {
 
   #take(message: ToWorker): void {
     if (message.kind === 'news') {
-      const { topology, health, config, lagLimits, lacking } = message;
+      const { topology, health, config, lagLimits, lacking, pems } = message;
+      if (pems !== undefined) this.#renewCertificates(pems);
       if (lacking !== undefined) this.#gateFeatures(lacking);
       if (topology !== undefined && this.#core.adopt(topology)) this.#native.publish(this.#control.news());
       if (topology?.sharing !== undefined) tell({ kind: 'sharing', counter: this.#core.shared.counter });
@@ -216,7 +224,6 @@ class NodeWorker {
     } else if (message.kind === 'operated') this.#operators.operated(message.id, message.outcome);
     else if (message.kind === 'handed-over') this.#native.publishSlots(Buffer.from(message.frame, 'base64'));
     else if (message.kind === 'wake-steward') this.#core.onAnswers();
-    else if (message.kind === 'certificates') this.#readCertificates();
     else if (message.kind === 'usage') void this.#tellUsage(message.id, message.within);
     else if (message.kind === 'drain') this.#drain();
   }
@@ -255,11 +262,11 @@ class NodeWorker {
     }
   }
 
-  #readCertificates(): void {
+  #renewCertificates(pems: CertificatePems): void {
     try {
-      this.#certificates?.read();
+      this.#certificates?.read(pems);
     } catch (error) {
-      // The primary process could read them a moment ago, so they are being replaced again.
+      // The primary process could load them, so this one is out of memory or descriptors.
       log.error(
         { event: 'certificates-refused', err: error },
         'the new certificates cannot be used: the old ones stay in use',

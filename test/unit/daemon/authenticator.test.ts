@@ -2,7 +2,7 @@
 import { afterAll, describe, expect, test } from 'vitest';
 import { scratch } from '../../../rig/folders.js';
 import { Authenticator, TOO_MANY } from '../../../src/daemon/auth/authenticator.js';
-import { freshUser, type User, userWith, writeUsers } from '../../../src/daemon/auth/users-file.js';
+import { freshUser, type User, userWith, withNextPassword, writeUsers } from '../../../src/daemon/auth/users-file.js';
 import { clientProof, freshNonce, saltedPassword } from '../../../src/protocol/index.js';
 
 const BALANCER = '192.0.2.1';
@@ -47,6 +47,15 @@ describe.each(Object.entries(SIGN_INS))('with a %s', (_, signIn) => {
     expect(await signIn(node, 'app', 'summer')).toBeTypeOf('object');
     await lockOut(node);
     expect(await signIn(node, 'app', 'summer')).toBe(TOO_MANY);
+  });
+
+  test('a rotation does not open a chosen password to guesses', async () => {
+    const { user, password } = withNextPassword(userWith('summer', RIGHTS));
+    const node = nodeWith(user);
+    expect(await signIn(node, 'app', 'summer')).toBeTypeOf('object');
+    await lockOut(node);
+    expect(await signIn(node, 'app', 'summer')).toBe(TOO_MANY);
+    expect(await signIn(node, 'app', password)).toBeTypeOf('object');
   });
 
   test('a replaced password does not work, even if its digest was left in the file', async () => {

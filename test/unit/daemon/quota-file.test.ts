@@ -3,12 +3,12 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { scratch } from '../../../rig/folders.js';
-import { readQuotaFile } from '../../../src/daemon/membership/quota-file.js';
+import { QuotaFile } from '../../../src/daemon/membership/quota-file.js';
 
 function read(text: string) {
   using folder = scratch();
   writeFileSync(join(folder.path, 'quotas.yaml'), text);
-  return readQuotaFile(join(folder.path, 'quotas.yaml'));
+  return new QuotaFile(join(folder.path, 'quotas.yaml')).read();
 }
 
 test.for(['quotas:', 'quotas: []', '{ "quotas": null }'])('the file %j declares no quota', (text) => {
@@ -33,6 +33,20 @@ test.for([
   ['quotas: [{ prefix: a, min: 30 }]', `min of 'a' is "30": the number lacks its unit`],
   ['quotas: [{ prefix: a, min: 2%, max: 1% }]', 'above its maximum'],
   ['quotas: [{ prefix: a, min: 2% }, { prefix: a, max: 3% }]', 'listed twice'],
+  ['quotas: [{ prefix: a, min: 2%, Min: 3% }]', 'a key twice'],
+  ['quotas:\n\u00a0\u00a0- prefix: a', 'line 2 has a no-break space'],
+  ['quotas:\n  – prefix: a\n    min: 1%', 'line 2 has a typographic dash'],
 ] as const)('the file %j is refused', ([text, why]) => {
   expect(() => read(text)).toThrow(why);
+});
+
+function listOf(length: number, width = 0): string {
+  const prefixes = Array.from({ length }, (_, at) => `t${at}`.padEnd(width, 'x'));
+  return `quotas:\n${prefixes.map((prefix) => `- { prefix: ${prefix}, max: 1% }\n`).join('')}`;
+}
+
+test('the longest list is read, and a longer file is refused unparsed', () => {
+  expect(read(`${'# a comment\n'.repeat(5_000)}${listOf(64, 200)}`)).toHaveLength(64);
+  expect(() => read(listOf(65))).toThrow('at most 64 quotas');
+  for (const count of [3_000, 30_000]) expect(() => read(listOf(count))).toThrow(/longer than.*at most 64 quotas/);
 });

@@ -104,6 +104,26 @@ describe('a configuration file', () => {
   });
 });
 
+test('pasted text in a configuration, a secret or a users file is named', async () => {
+  expect(loadFile('zone: “a”').warnings).toEqual([expect.stringContaining("'“a”' is taken literally")]);
+  expect(() => loadFile('rf\u200b: 2')).toThrow('an invisible character');
+  const warn = vi.fn();
+  await secretsInFile(file('a secret of the cluster\u200b', 'secret'), warn);
+  const path = file('', 'users.json');
+  writeUsers(path, { app: userWith('secret', { roles: ['read'], prefixes: ['a:*'] }) });
+  readUsers(file(readText(path).replace('"roles"', '"disabled": true, "roles": [], "roles"'), 'users.json'), warn);
+  expect(warn.mock.calls.join()).toMatch(/part of the secret.*'roles' is there twice.*'disabled' is ignored.*wildcard/);
+  expect(() => readUsers(file('{\n“app”: {}}', 'users.json'))).toThrow('line 2 has a typographic quote');
+});
+
+test('files that are too long are not parsed', () => {
+  const path = file(Buffer.alloc(17 * 2 ** 20, '['), 'long');
+  expect(() => readUsers(path)).toThrow('longer than 16 MiB');
+  expect(() => load({ config: path })).toThrow('longer than 256 KiB');
+  const { config } = load({ tlsCert: path, tlsKey: path, tlsCa: path });
+  expect(() => Certificates.of(config, silentLog())).toThrow('longer than 2 MiB');
+});
+
 test('variables lose their quotes and a CR, and empty ones are unset', () => {
   const environment = { HENGE_ZONE: '"a"\r', HENGE_NAME: "'b'", HENGE_RF: '3\r', HENGE_ARENA: '""', HENGE_CONFIG: '' };
   const { config } = load({}, environment);

@@ -77,7 +77,7 @@ export class Pool implements Siblings {
   }
 
   renewCertificates(renewed: Pems): void {
-    const pems = this.#server.tls?.renew(renewed);
+    const pems = this.#server.renewCertificates(renewed);
     if (pems !== undefined) for (const child of this.#children) child.tell({ kind: 'certificates', pems });
   }
 

@@ -77,7 +77,7 @@ class ServerProcess implements Siblings {
         else this.#server.adopt(socket, message.isNew);
         break;
       case 'certificates':
-        this.#server.tls?.renew(message.pems);
+        this.#server.renewCertificates(message.pems);
         break;
       case 'look':
         for (const [name, budget] of Object.entries(this.#budgets)) {

@@ -1,0 +1,49 @@
+/**
+ * Judges a certificate before a node uses it. A handshake in memory decides, so every rule of OpenSSL counts: usages,
+ * chains, name constraints and key sizes. The code here only explains the outcome.
+ */
+import { X509Certificate } from 'node:crypto';
+import { certificatesIn } from '../../formats/pem.js';
+import type { CertificatePems, NativeCertificates } from '../../store/index.js';
+import { allows, NODE_USAGES } from './certificate-files.js';
+
+/** TLS 1.2 needs two, and a retried hello one more. */
+const ROUND_TRIPS_MAX = 3;
+
+/** Why two nodes with these files would refuse each other. */
+export function whyUnfit(native: NativeCertificates, { cert }: CertificatePems): string | undefined {
+  const failure = handshakeFailure(native);
+  if (failure === undefined) return undefined;
+  const chain = certificatesIn(cert);
+  const lacking = NODE_USAGES.find(({ id }) => !chain.every((one) => allows(one, id)));
+  if (lacking !== undefined) {
+    return `it or its issuer lacks the usage "${lacking.name}"; a node needs "server auth" and "client auth"`;
+  }
+  if (!/issuer|self.signed|signature|first certificate/.test(failure)) return failure;
+  const issuer = chain[0]?.issuer?.replaceAll('\n', ', ');
+  const remedy = 'append the intermediate certificates to it, or first add its authority to --tls-ca on all nodes';
+  return `its issuer (${issuer}) leads to no authority in --tls-ca (${failure}); ${remedy}`;
+}
+
+function handshakeFailure(native: NativeCertificates): string | undefined {
+  const ends = [native.dial(), native.accept()];
+  let bytes: Buffer = Buffer.alloc(0);
+  for (let trip = 0; trip < ROUND_TRIPS_MAX; trip++) {
+    for (const end of ends) {
+      const { output, failure } = end.receive(bytes);
+      if (failure !== '') return failure;
+      bytes = output;
+    }
+  }
+  return undefined;
+}
+
+/** The host names and addresses that a renewal drops. Clients check them, and nodes do not. */
+export function lostNames(before: CertificatePems, after: CertificatePems): { names: string[]; isAll: boolean } {
+  const [old, renewed] = [new X509Certificate(before.cert), new X509Certificate(after.cert)];
+  const entries = [...(old.subjectAltName ?? '').matchAll(/(?:^|, )(DNS|IP Address):([\w.:*-]+)/g)];
+  const names = entries.flatMap(([, kind, name = '']) =>
+    (kind === 'DNS' ? renewed.checkHost(name) : renewed.checkIP(name)) ? [] : [name],
+  );
+  return { names, isAll: names.length > 0 && names.length === entries.length };
+}

@@ -1,0 +1,115 @@
+/** Passwords and certificates that change while nodes run. */
+// @module-tag slow
+import { once } from 'node:events';
+import { chmodSync, copyFileSync, readFileSync, statSync } from 'node:fs';
+import { get } from 'node:https';
+import { Redis } from 'ioredis';
+import { expect, onTestFinished, test } from 'vitest';
+import { henge } from '../../rig/command.js';
+import { scratch } from '../../rig/folders.js';
+import { Henge } from '../../src/client/index.js';
+import { pemOf, TestAuthority } from '../support/certificates.js';
+import { TestCluster } from '../support/cluster.js';
+import { TestDaemon } from '../support/daemon.js';
+import { describeBuilds, QUOTA_RELEASES } from '../support/releases/builds.js';
+import { MixedCluster } from '../support/releases/mixed-cluster.js';
+
+const LONG = { timeout: 120_000 };
+const SOON = { timeout: 30_000, interval: 300 };
+const user = (file: string, words: string) => henge(['user', ...words.split(' '), `--file=${file}`]);
+const passwordOf = async (file: string, words: string) => (await user(file, words)).stdout.trim();
+const signIn = (seeds: string, password: string) => Henge.connect({ seeds, user: 'app', password, deadlineMs: 9_000 });
+
+test('both passwords of a rotation work on every port, and its end closes only the old one', LONG, async () => {
+  using folder = scratch();
+  const file = `${folder.path}/users.json`;
+  const old = await passwordOf(file, 'add app --role read --prefix cart:');
+  chmodSync(file, 0o640);
+  await using node = await TestDaemon.start(folder.path, `--users=${file}`, '--workers=1', '--redis=127.0.0.1:0');
+  const overHttp = async (password: string) =>
+    (await fetch(`${node.http}/v1/cache/cart:1`, { headers: { authorization: `Basic ${btoa(`app:${password}`)}` } }))
+      .status;
+  async function open(password: string) {
+    await expect.poll(() => overHttp(password), SOON).toBe(404);
+    const client = await signIn(node.address, password);
+    const redis = new Redis(`redis://app:${password}@${node.redis}`, { retryStrategy: () => null });
+    onTestFinished(() => client.close().then(() => redis.disconnect()));
+    const closed = new Set<string>();
+    client.on('down', () => closed.add('data'));
+    redis.on('close', () => closed.add('redis'));
+    expect([await client.has('cart:1'), await redis.get('cart:1')]).toEqual([false, null]);
+    await expect(client.set('cart:1', 1)).rejects.toThrow();
+    await expect(redis.get('other')).rejects.toThrow('NOPERM');
+    return closed;
+  }
+  const first = await open(old);
+  const fresh = await passwordOf(file, 'rotate app');
+  expect(await user(file, 'rotate app')).toMatchObject({ status: 1, stdout: '' });
+  const [renewed, late] = [await open(fresh), await open(old)];
+  expect(first.size).toBe(0);
+
+  await user(file, 'finish app');
+  await expect.poll(() => [first.size, late.size], SOON).toEqual([2, 2]);
+  await expect.poll(() => overHttp(old), SOON).toBeOneOf([401, 429]);
+  await open(fresh);
+  expect(renewed.size).toBe(0);
+  expect(statSync(file).mode & 0o777).toBe(0o640);
+  expect((await user(file, 'add app')).stderr).toContain('WIDER rights now: read write on all keys; before: read on');
+});
+
+describeBuilds(QUOTA_RELEASES, 'a rotation with a node of', (release) => {
+  test('keeps the old password until its end', LONG, async () => {
+    await using cluster = await MixedCluster.start(release, 'a', { hasUsers: true });
+    const file = cluster.path('users.json');
+    const [old, fresh] = [await passwordOf(file, 'add app'), await passwordOf(file, 'rotate app')];
+    await cluster.restart(release, 'a');
+    await using before = await signIn(cluster.node('a').address, old);
+    await before.set('key', 1);
+    await user(file, 'finish app');
+    await using after = await signIn(cluster.node('a').address, fresh);
+    expect(await after.get('key')).toBe(1);
+  });
+});
+
+test('an intermediate authority alone serves, and refused files reach no new worker or client', LONG, async () => {
+  using folder = scratch();
+  const root = new TestAuthority(folder.path);
+  const team = new TestAuthority(folder.path, 'team', undefined, root);
+  await using node = await TestDaemon.start(
+    folder.path,
+    ...team.wordsFor(team.issue('a')),
+    '--tls-client-auth',
+    '--workers=1',
+  );
+  root.issue('a');
+  await node.event('certificates-refused');
+  const from = node.log.length;
+  process.kill(Number((await node.event('worker-ready')).workerPid), 'SIGKILL');
+  await node.event('worker-ready', from);
+
+  const tls = { ca: readFileSync(team.file), ...pemOf(team.issue('app', { purpose: 'client' })) };
+  await using client = await Henge.connect({ seeds: node.address, tls, deadlineMs: 9_000 });
+  await client.set('key', 'value');
+  const url = `${node.http.replace('http:', 'https:')}/v1/cache/key`;
+  const [response] = await once(get(url, { ...tls, ca: [tls.ca, readFileSync(root.file)], agent: false }), 'response');
+  expect(String(await response.toArray())).toBe('value');
+});
+
+test('a node names the members that refuse its new authority, until they have it too', LONG, async () => {
+  using folder = scratch();
+  const [old, next] = [new TestAuthority(folder.path), new TestAuthority(folder.path, 'next')];
+  function install(name: string, authority: TestAuthority) {
+    const { cert, key } = authority.issue(name);
+    copyFileSync(authority.file, `${cert}.ca`);
+    return { words: [`--tls-cert=${cert}`, `--tls-key=${key}`, `--tls-ca=${cert}.ca`] };
+  }
+  await using cluster = await TestCluster.startIn({ a: install('a', old), b: install('b', old) }, 'ab', '--workers=1');
+  await cluster.isInSync();
+  const { http } = cluster.node('a');
+  const health = () => expect.poll(async () => (await fetch(`${http}/readyz`)).text(), SOON);
+  install('a', next);
+  await health().toContain('the renewed certificates fail with b');
+  install('b', next);
+  await health().not.toContain('certificate');
+  expect((await fetch(`${http}/v1/cache/key`)).status).toBe(404);
+});
