@@ -233,6 +233,8 @@ export class KeyQueue extends StartedWrites {
         : undefined;
       waiter.state = 'gone';
       this.#shorten(waiter);
+      // A read leaves this queue here, so later calls would overtake it in its bulk call's window.
+      if (draft.opcode === Opcode.GET) draft.bulk = undefined;
       if (this.overwrittenBy > (steps?.madeAs ?? Infinity) && isBlind(draft)) waiter.resolve(undefined);
       else if (run !== undefined || this.#runsAlone(waiter)) this.#startAlone(waiter, run);
       else if (draft.opcode !== Opcode.GET || (isInTurn && this.#mayPipeline(draft)))

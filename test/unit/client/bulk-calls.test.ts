@@ -90,6 +90,12 @@ it('a silent node fails all requests at the first deadline', async () => {
   expect(Henge.fleetOf(client).bulk.count).toBe(0);
 });
 
+it('a clear does not overtake bulk reads that have waited for writes', async () => {
+  server.intercept = ({ opcode }) => (opcode === Opcode.GET ? { delayMs: 100 } : 'serve');
+  const [, values] = await Promise.all([client.setMany(PAIRS), client.getMany(KEYS), client.clear()]);
+  expect(values.filter((value) => value === PAGE)).toHaveLength(160);
+});
+
 it('waiting requests keep their values, and their order with later calls', async () => {
   const value = Buffer.alloc(20_000, 1);
   const written = client.setMany(KEYS.map((key) => [key, value] as const));
