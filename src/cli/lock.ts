@@ -26,6 +26,8 @@ interface LockOptions extends KeyspaceOptions {
   readonly wait?: number;
 }
 
+/** Windows has neither process groups nor /bin/sh. There, a child that is not detached ends with its parent. */
+const IS_WINDOWS = process.platform === 'win32';
 const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
 /** A lost lock passes on after a fifth of its time to live. The command has half of that before it is killed. */
 const KILL_AFTER_SHARE = 0.1;
@@ -98,12 +100,12 @@ async function show(keys: Keyspace, name: string, options: LockOptions): Promise
 /** Resolves to the command's exit status. */
 async function run(program: string, words: string[], { token, signal }: HeldLock, graceMs: number): Promise<number> {
   // In a process group of its own, the command's children can be ended too. But it would lose its terminal.
-  const hasGroup = process.stdin.isTTY !== true;
+  const hasGroup = !IS_WINDOWS && process.stdin.isTTY !== true;
   const env = { ...process.env, HENGE_LOCK_TOKEN: token };
-  using watchdog = startWatchdog(graceMs);
+  using watchdog = IS_WINDOWS ? undefined : startWatchdog(graceMs);
   const child = spawn(program, words, { stdio: 'inherit', detached: hasGroup, env });
   const target = hasGroup && child.pid !== undefined ? -child.pid : child.pid;
-  if (target !== undefined) watchdog.guard(target);
+  if (target !== undefined) watchdog?.guard(target);
   /** False if no process is left. */
   const send = (name: NodeJS.Signals | 0): boolean => {
     try {
