@@ -11,7 +11,7 @@ const LAYERS = [
   ['cluster'],
   ['client'],
   ['regions', 'next-journal', 'formats', 'system'],
-  ['status', 'usage'],
+  ['status', 'usage', 'dev-node'],
   ['daemon'],
   ['bench'],
   ['cli'],

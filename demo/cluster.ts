@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '../rig/cluster.js';
 import type { Node, NodeOptions } from '../rig/node.js';
 import { freeAddress, freePorts, LOOPBACK } from '../rig/ports.js';
-import { chooseScripts } from '../src/cli/dev.js';
+import { chooseScripts } from '../src/cli/dev/cluster.js';
 import { tellCluster } from '../src/cli/operator.js';
 import { Henge } from '../src/index.js';
 import { checkPlatform } from '../src/store/index.js';

@@ -7,10 +7,11 @@
  * than ES modules: `henge get` needs an eighth less processor time. `npm run check` checks the types.
  */
 import { spawn } from 'node:child_process';
-import { chmod, readlink, rm, symlink, writeFile } from 'node:fs/promises';
+import { chmod, readlink, rm, symlink } from 'node:fs/promises';
 import { createRequire } from 'node:module';
-import { dirname, join, relative, sep } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { bundlePrograms, SOURCE } from './bundle.mjs';
 import { stampCommit } from './commit.mjs';
 import { installNpmPackages } from './dependencies.mjs';
 import { buildPages } from './pages.mjs';
@@ -18,7 +19,6 @@ import { describeBundled } from './sbom.mjs';
 import { filesIn, makeIfStale } from './stamp.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
-const SOURCE = join(ROOT, 'src');
 const TARGET = join(ROOT, 'dist');
 /** Files that are run by their path: the command, child processes, and threads. */
 const ENTRIES = [
@@ -41,6 +41,10 @@ if (isBuilt) await linkCommand();
 process.exitCode = isBuilt ? 0 : 1;
 
 function buildNative() {
+  if (process.platform !== 'linux') {
+    console.error('The native store compiles on Linux only.');
+    return false;
+  }
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [join(ROOT, 'scripts/native.mjs'), 'build'], { stdio: 'inherit' });
     child.on('error', reject);
@@ -54,6 +58,7 @@ async function buildTypeScript() {
     'package.json',
     'package-lock.json',
     'scripts/build.mjs',
+    'scripts/bundle.mjs',
     'scripts/pages.mjs',
     'scripts/sbom.mjs',
   ].map((name) => join(ROOT, name));
@@ -62,19 +67,7 @@ async function buildTypeScript() {
     // Loaded here, because most builds have nothing to do.
     const { rolldown } = await import('rolldown');
     await rm(TARGET, { recursive: true, force: true });
-    const bundle = await rolldown({
-      input: Object.fromEntries(ENTRIES.map((name) => [name, join(SOURCE, `${name}.ts`)])),
-      platform: 'node',
-      transform: { target: 'node20' },
-      // Its `main` is a UMD module, whose imports a bundler cannot follow.
-      resolve: { alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' } },
-      plugins: [placesOfSources()],
-      // Warnings about the code of packages are left out, because we cannot mend it.
-      onLog: (level, log, show) => log.id?.includes('node_modules') || show(level, log),
-    });
-    const names = { entryFileNames: '[name].js', chunkFileNames: '[name].js' };
-    const { output } = await bundle.write({ dir: TARGET, format: 'cjs', comments: false, ...names });
-    await writeFile(join(TARGET, 'package.json'), '{ "type": "commonjs" }\n');
+    const output = await bundlePrograms(ENTRIES, TARGET);
     const packages = await Promise.all(LATE_PACKAGES.map((name) => bundlePackage(rolldown, name)));
     await chmod(COMMAND, 0o755);
     const ofPages = await buildPages(rolldown, SOURCE, TARGET);
@@ -91,23 +84,6 @@ async function bundlePackage(rolldown, name) {
   const bundle = await rolldown({ input, platform: 'node', logLevel: 'silent' });
   const file = join(TARGET, 'node_modules', `${name}.js`);
   return (await bundle.write({ file, format: 'cjs', comments: false })).output;
-}
-
-/** Keeps `import.meta.url` the place that a source file would have in dist/, although it is part of another file. */
-function placesOfSources() {
-  return {
-    name: 'places-of-sources',
-    transform(code, id) {
-      if (!id.startsWith(SOURCE)) return undefined;
-      const place = relative(SOURCE, id).replaceAll(sep, '/').replace(/\.ts$/, '.js');
-      return code.replaceAll('import.meta.url', `PLACE_OF_SOURCE('${place}')`);
-    },
-    renderChunk(code, { fileName }) {
-      const up = '../'.repeat(fileName.split('/').length - 1);
-      const place = `require('node:url').pathToFileURL(\`\${__dirname}/${up}$1\`).href`;
-      return code.replaceAll(/PLACE_OF_SOURCE\(["'](.+?)["']\)/g, place);
-    },
-  };
 }
 
 async function linkCommand() {

@@ -1,7 +1,7 @@
 /**
  * `npm run package`: makes all npm packages in dist-packages/, ready to be published:
  *
- *   NAME          the client: dist-client/, bundled by client.mjs
+ *   NAME          the client: dist-client/, bundled by client.mjs, and a small command in dist/ (client-command.mjs)
  *   NAME-server   the daemon and the command: dist/, an addon for each ARCH, and the native sources for other machines
  *
  * Neither depends on another package, so their files install without a registry.
@@ -16,6 +16,7 @@ import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { bundleClientCommand, CLIENT_BIN } from './client-command.mjs';
 import { installNpmPackages } from './dependencies.mjs';
 import { buildPortableAddon } from './native/addon.mjs';
 import { BuildError } from './native/jobs.mjs';
@@ -81,9 +82,10 @@ async function packAll() {
   run('npm', 'pack', '--silent', '--pack-destination', TARGET, ...folders);
 }
 
-/** The client alone: the command belongs to the server's package. */
 async function layClient(manifest) {
-  const folder = await layPackage({ ...manifest, name: NAME, files: CLIENT_FILES });
+  const folder = await layPackage({ ...manifest, name: NAME, bin: CLIENT_BIN, files: [...CLIENT_FILES, 'dist'] });
+  await bundleClientCommand(folder);
+  await copyInto(folder, 'dist/COMMIT');
   for (const file of CLIENT_FILES) await copyInto(folder, file);
   await unlinkMissing(folder);
   return folder;

@@ -11,7 +11,8 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const env = { ...process.env, npm_config_global: 'false', npm_config_dry_run: 'false', npm_config_include: 'dev' };
 
 if (!run('scripts/client.mjs')) process.exitCode = 1;
-else if (!run('scripts/build.mjs')) console.error('The client is built. Running a node needs Linux and g++.');
+else if (!run('scripts/build.mjs'))
+  console.error('The client is built. Without Linux and g++, henge dev runs one in-memory node.');
 
 /** Standard output belongs to npm, which prints the name of the tarball there. */
 function run(script) {

@@ -18,7 +18,7 @@ if (process.platform === 'linux') {
     await import('../dist-demo/demo/main.js');
   } else process.exitCode = 1;
 } else {
-  console.error('The daemon runs on Linux; on this system run npm start in a container (docs/start/install.md).');
+  console.error('The demonstration needs Linux or a container. To develop, run npx henge dev (docs/start/install.md).');
   process.exitCode = 1;
 }
 

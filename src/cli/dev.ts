@@ -1,21 +1,8 @@
-/** `henge dev`: a whole cluster on this machine, until Ctrl-C. */
-import { once } from 'node:events';
-import { resolve } from 'node:path';
+/** `henge dev`: a whole cluster on this machine, or one in-memory node where no real one can run, until Ctrl-C. */
 import type { Command } from 'commander';
-import { DevCluster, type DevClusterOptions, hasLua, LUA_PACKAGES } from '../daemon/index.js';
-import { examples, Failure, Interruption, parseCount, print, valueOption } from './command.js';
-import { table } from './terminal.js';
-
-const DATA_PORT = 7411;
-/** Not 6379: a real Redis may want that, now or later. */
-const REDIS_PORT = 7379;
-
-interface DevOptions extends Pick<DevClusterOptions, 'nodes' | 'basePort' | 'baseHttpPort' | 'baseRedisPort'> {
-  readonly dir?: string;
-  readonly insecure?: boolean;
-  readonly memory: string;
-  readonly workers: number;
-}
+import { loadAddon } from '../store/load.js';
+import { examples, parseCount, print, valueOption } from './command.js';
+import { DATA_PORT, type DevOptions, REDIS_PORT } from './dev/options.js';
 
 export function define(command: Command): void {
   command
@@ -31,55 +18,32 @@ export function define(command: Command): void {
     .option('--memory <SIZE>', 'memory of each node', '256mb')
     .addOption(valueOption('--workers <N>', 'worker processes of each node', parseCount, '1'))
     .option('--insecure', 'listen on all addresses without authentication, as the ports of a container need')
+    .option('--in-memory', 'run one node in plain JavaScript (default: only where the native store cannot load)')
     .action(dev);
-  examples(command, ['henge dev', 'henge dev --nodes 5 --memory 64mb', 'henge dev --dir ./cluster --base-port 9411']);
-}
-
-async function dev(options: DevOptions): Promise<void> {
-  const { nodes, basePort, baseHttpPort, dir, memory, workers, insecure } = options;
-  const scripts = chooseScripts();
-  const cluster = await DevCluster.start({
-    nodes,
-    basePort,
-    baseHttpPort,
-    insecure,
-    // A second cluster on this machine leaves the usual ports to the first.
-    baseRedisPort: options.baseRedisPort ?? (basePort === DATA_PORT ? REDIS_PORT : undefined),
-    ...(dir !== undefined && { folder: resolve(dir) }),
-    serveArguments: [`--memory=${memory}`, `--workers=${workers}`, ...(scripts === 'on' ? ['--scripts'] : [])],
-  }).catch((error: Error) => {
-    throw new Failure(withOwnOptions(error.message));
-  });
-  const columns = [{ title: 'node' }, { title: 'data' }, { title: 'dashboard' }, { title: 'Redis clients' }];
-  const rows = cluster.nodes.map(({ name, address, http, redisPort }) => [
-    name,
-    address,
-    `http://${http}/`,
-    `redis://127.0.0.1:${redisPort}`,
+  examples(command, [
+    'henge dev',
+    'henge dev --nodes 5 --memory 64mb',
+    'henge dev --dir ./cluster --base-port 9411',
+    'henge dev --in-memory',
   ]);
-  for (const line of table(columns, rows)) print(line);
-  if (scripts === 'unavailable') print(`\nLua scripts are off. For them, install ${LUA_PACKAGES}.`);
-  if (insecure) print('\nAnybody who reaches these ports can read and change all data.');
-  print(`\nThe logs are in ${cluster.folder}. Ctrl-C stops all nodes.`);
-
-  const failure = await Promise.race([cluster.failure, once(new Interruption().signal, 'abort').then(() => undefined)]);
-  await cluster.stop();
-  if (failure !== undefined) throw new Failure(failure);
 }
 
-export function chooseScripts(): 'on' | 'unavailable' | 'inherited' {
-  if (process.env.HENGE_SCRIPTS) return 'inherited';
+/** The daemon's code is loaded only where it can run. */
+async function dev(options: DevOptions, command: Command): Promise<void> {
+  if (!options.inMemory) {
+    const obstacle = obstacleToNodes();
+    if (obstacle === undefined) return (await import('./dev/cluster.js')).runCluster(options);
+    print(`${obstacle}\nAn in-memory node takes the place of the cluster.\n`);
+  }
+  return (await import('./dev/in-memory.js')).runInMemory(options, command);
+}
+
+function obstacleToNodes(): string | undefined {
+  if (process.platform !== 'linux') return 'Real nodes run on Linux only.';
   try {
-    return hasLua() ? 'on' : 'unavailable';
+    loadAddon();
+    return undefined;
   } catch (error) {
-    // This system cannot run a node.
-    throw new Failure((error as Error).message);
+    return (error as Error).message;
   }
 }
-
-/** A node's messages name the options of `henge serve`. */
-const withOwnOptions = (sentence: string): string =>
-  sentence
-    .replace(/--listen(?!-)/, '--base-port')
-    .replace(/--http(?!-)/, '--base-http-port')
-    .replace(/--redis(?!-)/, '--base-redis-port');

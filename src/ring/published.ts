@@ -73,6 +73,17 @@ export function publishTable(
       rows.writeUInt16LE(numbers[member] as number, (slot * TABLE_RANKS + rank++) * NUMBER_BYTES);
     }
   }
+  return published(rows);
+}
+
+/** The table of a cluster with one member, which needs no ring. */
+export function publishSoleMember(number: number): PublishedTable {
+  const row = Buffer.alloc(TABLE_RANKS * NUMBER_BYTES);
+  row.writeUInt16LE(number);
+  return published(Buffer.alloc(SLOTS * row.length, row));
+}
+
+function published(rows: Buffer): PublishedTable {
   const text = deflateSync(rows).toString('base64');
   // Loaded here and not with this file, because clients import this file too and publish nothing.
   const { createHash } = process.getBuiltinModule('node:crypto');

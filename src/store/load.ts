@@ -20,7 +20,8 @@ const CONTAINER = 'docker compose --file deploy/container/dev.yaml up --build';
 /** @throws Error with the command for a container, unless this system can run a node */
 export function checkPlatform(): void {
   if (process.platform === 'linux') return;
-  throw new Error(`A node runs on Linux only. Here, run a cluster in a container. In a clone of Henge: ${CONTAINER}`);
+  const remedy = `Here, develop with npx henge dev, or run a cluster in a container. In a clone of Henge: ${CONTAINER}`;
+  throw new Error(`A node runs on Linux only. ${remedy}`);
 }
 
 /** @throws Error with a command that gives this machine what is missing */
@@ -31,14 +32,14 @@ export function loadAddon(): Addon {
     return createRequire(import.meta.url)(path) as Addon;
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === 'UNSUPPORTED_CPU') throw cause;
-    const [reason] = (cause as Error).message.split('\n');
+    const [reason] = existsSync(path) ? (cause as Error).message.split('\n') : ['it is not installed'];
     throw new Error(`The native store cannot be loaded: ${reason}. ${remedy()}`);
   }
 }
 
 function remedy(): string {
   if (!existsSync(BUILD_SCRIPT))
-    return 'It is compiled when Henge is installed from git. Install g++, then uninstall Henge and install it again.';
+    return 'The package henge-server has it. If Henge is from git: Install g++, uninstall Henge and install it again.';
   const build = `Build it with: node ${BUILD_SCRIPT} build`;
   const isForOthers = existsSync(dirname(PREBUILT)) && !existsSync(PREBUILT);
   return isForOthers ? `This package was not made for ${process.arch}. ${build}` : build;

@@ -1,5 +1,5 @@
 /**
- * The command for macOS and Windows. No container runs here: the arguments of the compose file run in one network
+ * The cluster for macOS and Windows. No container runs here: the arguments of the compose file run in one network
  * namespace, and a proxy publishes the file's ports in another, which stands for the developer's machine.
  */
 // @module-tag slow
@@ -13,6 +13,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { parse } from 'yaml';
 import { henge } from '../../rig/command.js';
 import { withoutHenge } from '../../rig/daemon.js';
+import { scratch } from '../../rig/folders.js';
 import { type Host, Network } from '../../rig/network/index.js';
 import { MAIN } from '../../rig/paths.js';
 import { mayPartition } from '../support/network.js';
@@ -24,11 +25,13 @@ const run = promisify(execFile);
 const read = (path: string): string => readFileSync(path, 'utf8');
 const service = parse(read(FILE)).services.dev as { command: string[]; ports: string[] };
 
-test.each(['darwin', 'win32'])('on %s, henge dev advises the documented command', async (platform) => {
+test.each(['darwin', 'win32'])('on %s, henge serve fails, and advises the container', async (platform) => {
   const preload = encodeURIComponent(`Object.defineProperty(process, 'platform', { value: '${platform}' })`);
-  const { status, stderr } = await henge(['dev'], { NODE_OPTIONS: `--import=data:text/javascript,${preload}` });
+  using folder = scratch();
+  const words = ['serve', `--registry=dir:${folder.path}`, '--listen=127.0.0.1:0', '--http=127.0.0.1:0'];
+  const { status, stdout, stderr } = await henge(words, { NODE_OPTIONS: `--import=data:text/javascript,${preload}` });
   expect(status).toBe(1);
-  for (const text of [stderr, read('README.md'), read('docs/start/install.md')]) expect(text).toContain(COMMAND);
+  for (const text of [stdout + stderr, read('docs/start/install.md')]) expect(text).toContain(COMMAND);
 });
 
 test("the README's code runs behind the published ports", { timeout: 300_000 }, async ({ skip }) => {

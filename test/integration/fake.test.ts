@@ -1,6 +1,6 @@
 /**
- * The fake client of `henge/testing` behaves like a client of a real node. The same tests run against both, and call
- * every public method.
+ * The fake client of `henge/testing`, and a client of the in-memory node of `henge dev`, behave like a client of a real
+ * node. The same tests run against all three, and call every public method.
  */
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { scratch } from '../../rig/folders.js';
@@ -19,7 +19,7 @@ import {
   type Version,
   type WriteOptions,
 } from '../../src/index.js';
-import { TestDaemon } from '../support/daemon.js';
+import { NODE_KINDS, type ServedNode, startNode } from '../support/dev-node.js';
 import { until } from '../support/steady-time.js';
 
 /** Parts of the client that applications do not call. */
@@ -39,10 +39,10 @@ async function listOf(keys: AsyncIterable<unknown>): Promise<unknown[]> {
   return list.sort();
 }
 
-describe.each(['a real node', 'the fake'])('%s', (kind) => {
+describe.each([...NODE_KINDS, 'the fake'])('%s', (kind) => {
   const folder = scratch();
   const called = new Set<string>();
-  let daemon: TestDaemon | undefined;
+  let daemon: ServedNode | undefined;
   let client: Henge;
   /** The client, wrapped to record which methods are called. */
   let cache: Henge;
@@ -53,7 +53,7 @@ describe.each(['a real node', 'the fake'])('%s', (kind) => {
   }
 
   beforeAll(async () => {
-    if (kind === 'a real node') daemon = await TestDaemon.start(folder.path);
+    if (kind !== 'the fake') daemon = await startNode(kind, folder.path);
     client = await connect();
     cache = new Proxy(client, {
       get(target, name) {
@@ -285,6 +285,19 @@ describe.each(['a real node', 'the fake'])('%s', (kind) => {
     await cache.setMany(Array.from({ length: 1_200 }, (_, i) => [`many:${i}`, i] as const));
     expect(new Set(await listOf(cache.scan({ prefix: 'many:' }))).size).toBe(1_200);
     expect([await cities.clear(), await cache.clear()]).toEqual([2, 1_201]);
+  });
+
+  it('scans every key, however long, while the scanned ones are deleted', async () => {
+    await cache.setMany(Array.from({ length: 1_200 }, (_, i) => [`${i}:`.padEnd(i < 30 ? 60_000 : 0), i] as const));
+    const deletes: Promise<boolean>[] = [];
+    for await (const key of cache.scan()) deletes.push(cache.delete(key));
+    expect((await Promise.all(deletes)).filter(Boolean)).toHaveLength(1_200);
+  });
+
+  it('keeps locks through a clear', async () => {
+    const lock = await cache.lock('kept');
+    await cache.clear();
+    expect(await lock.release()).toBe(true);
   });
 
   it('reports changes of watched keys', async () => {

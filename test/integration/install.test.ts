@@ -151,8 +151,10 @@ describe('a fresh clone', () => {
   it('makes packages for nodes and apps that need no compiler, install script or registry', async () => {
     const [machine, app] = [await withPackages('machine'), await withPackages('app')];
     const bare = 'export CXX=no-compiler npm_config_ignore_scripts=true npm_config_offline=true npm_config_cache=empty';
-    await shell(machine, `${bare}; ${installServer}`);
     await shell(app, `${bare}; ${installClient}`);
+    await using dev = await startNodes(app, `npx henge dev --base-port ${await freePorts(1)}`);
+    expect(await setAndGet(app, dev.address)).toBe('value\n');
+    await shell(machine, `${bare}; ${installServer}`);
     await using node = await startNodes(machine, `henge ${serve('packages-registry')}`);
     expect(await setAndGet(app, node.address)).toBe('value\n');
     expect(await shell(machine, `henge get key --seeds ${node.address}`)).toBe('value');

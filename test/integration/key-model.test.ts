@@ -9,6 +9,7 @@ import { fakeHenge } from '../../src/client/testing/index.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import { Encoding, Opcode } from '../../src/protocol/index.js';
 import { TestCluster } from '../support/cluster.js';
+import { type ServedNode, startDev } from '../support/dev-node.js';
 import { HOUR_MS, KINDS, lastChunkOf, type State, type Subject } from '../support/key-model/kinds.js';
 import { METHODS, type Method, outcomeOf } from '../support/key-model/methods.js';
 import { MIB, noise } from '../support/large.js';
@@ -28,12 +29,18 @@ const QUICK_KINDS: KindName[] = [...REMAINS, 'counter', 'large, tagged'];
 const SLOW = { tags: ['slow'] };
 
 let cluster: TestCluster;
+let dev: ServedNode;
 let keys = 0;
 
 beforeAll(async () => {
   cluster = await TestCluster.start('ab', '--memory=128mb');
   await cluster.isInSync();
   return () => cluster[Symbol.asyncDispose]();
+});
+
+beforeAll(async () => {
+  dev = await startDev(['--in-memory']);
+  return () => dev[Symbol.asyncDispose]();
 });
 
 const connect = (options?: ConnectOptions) => Henge.connect({ ...PATIENT, ...options, seeds: cluster.seeds });
@@ -81,6 +88,12 @@ const SETUPS: [name: string, tier: object, namespace: string | undefined, open: 
   ['the fake, with a near cache and a namespace', {}, 'shop', () => [fake({ near: true })]],
   ['real nodes, with a near cache and a namespace', SLOW, '{shop}', () => [connect({ ...WRITER, near: true })]],
   ['real nodes, at quorum', SLOW, 'shop', () => [connect({ ...WRITER, ...QUORUM }), connect(QUORUM)]],
+  [
+    'the development node',
+    SLOW,
+    'shop',
+    () => [WRITER, PATIENT].map((options) => Henge.connect({ ...options, seeds: dev.address })),
+  ],
   ['the fake', SLOW, undefined, () => [fake()]],
 ];
 const fake = async (options?: ConnectOptions): Promise<Henge> => fakeHenge({ ...WRITER, ...options });

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vit
 import { scratch } from '../../rig/folders.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
-import { TestDaemon } from '../support/daemon.js';
+import { NODE_KINDS, type ServedNode, startNode } from '../support/dev-node.js';
 import { bytesOf, digestOf, MIB, noise, piecesOf } from '../support/large.js';
 
 const BIG = noise(MIB + 1);
@@ -14,9 +14,9 @@ const ITEMS = 6;
 
 const CLASSES = { URL: { type: URL, encode: String, decode: (href: string) => new URL(href) } };
 
-describe.each(['a real node', 'the fake'])('%s', (kind) => {
+describe.each([...NODE_KINDS, 'the fake'])('%s', (kind) => {
   const folder = scratch();
-  let daemon: TestDaemon | undefined;
+  let daemon: ServedNode | undefined;
   let cache: Henge;
 
   async function connect(own: ConnectOptions = {}): Promise<Henge> {
@@ -30,7 +30,7 @@ describe.each(['a real node', 'the fake'])('%s', (kind) => {
   }
 
   beforeAll(async () => {
-    if (kind === 'a real node') daemon = await TestDaemon.start(folder.path, '--memory=128mb');
+    if (kind !== 'the fake') daemon = await startNode(kind, folder.path, '--memory=128mb');
     cache = await connect();
   });
   beforeEach(() => cache.clear());

@@ -4,7 +4,7 @@ import { scratch } from '../../rig/folders.js';
 import { clockKey, groupKey, tagKey } from '../../src/client/tags/markers.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import { type ConnectOptions, Henge, type Keyspace, type Stamp, timeOfStamp } from '../../src/index.js';
-import { TestDaemon } from '../support/daemon.js';
+import { NODE_KINDS, type ServedNode, startNode } from '../support/dev-node.js';
 
 class City {
   constructor(readonly name: string) {}
@@ -17,19 +17,22 @@ const OPTIONS: Readonly<Record<string, ConnectOptions>> = {
   'hot keys': { hotKeys: true },
   'compression and classes': { compression: { method: 'deflate', bytesMin: 1 }, classes: { City: STORED_CITY } },
 };
-const CASES = ['a real node', 'the fake'].flatMap((kind) => Object.keys(OPTIONS).map((name) => [kind, name]));
+const CASES = [...NODE_KINDS, 'the fake'].flatMap((kind) => Object.keys(OPTIONS).map((name) => [kind, name]));
 const tags = ['cities'];
 const eventually = (check: () => unknown) => vi.waitFor(check, { timeout: 30_000, interval: 10 });
 
 const folder = scratch();
-let daemon: TestDaemon;
+let daemon: ServedNode;
+let dev: ServedNode;
 let spaces = 0;
 
 beforeAll(async () => {
-  daemon = await TestDaemon.start(folder.path, '--workers=2');
+  daemon = await startNode('a real node', folder.path, '--workers=2');
+  dev = await startNode('the development node', folder.path);
 });
 
 afterAll(async () => {
+  await dev?.[Symbol.asyncDispose]();
   await daemon?.[Symbol.asyncDispose]();
   folder[Symbol.dispose]();
 });
@@ -50,7 +53,8 @@ describe.each(CASES)('%s with %s', (kind, name) => {
 
   beforeAll(async () => {
     const options = { connectDeadlineMs: 30_000, deadlineMs: 30_000, ...OPTIONS[name] };
-    client = kind === 'the fake' ? fakeHenge(options) : await Henge.connect({ ...options, seeds: daemon.address });
+    const seeds = (kind === 'a real node' ? daemon : dev).address;
+    client = kind === 'the fake' ? fakeHenge(options) : await Henge.connect({ ...options, seeds });
   });
 
   afterAll(() => client?.close());

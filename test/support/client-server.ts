@@ -6,12 +6,13 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { freePorts } from '../../rig/ports.js';
-import { type Item, MemoryNode, type Reply } from '../../src/client/testing/memory-node.js';
+import type { Item } from '../../src/client/testing/memory-items.js';
+import { MemoryNode, type Reply } from '../../src/client/testing/memory-node.js';
+import { RequestReader } from '../../src/dev-node/requests.js';
 import { HengeError } from '../../src/index.js';
 import {
   CLUSTER_ID_BYTES,
   Feature,
-  frameBytes,
   Hint,
   isWrite,
   Opcode,
@@ -126,15 +127,12 @@ export class ReferenceServer {
       this.#sockets.delete(socket);
       this.#subscribers.delete(socket);
     });
-    let bytes: Buffer = Buffer.alloc(0);
+    const reader = new RequestReader();
     socket.on('data', (chunk) => {
-      bytes = bytes.length === 0 ? chunk : Buffer.concat([bytes, chunk]);
-      let at = 0;
+      reader.add(chunk);
       const out: Buffer[] = [];
-      for (let length = frameBytes(bytes, at); length !== undefined; length = frameBytes(bytes, at)) {
-        if (bytes.length - at < length) break;
-        const frame = readRequest(Buffer.from(bytes.subarray(at, at + length)), 0);
-        at += length;
+      for (let bytes = reader.next(); bytes !== undefined; bytes = reader.next()) {
+        const frame = readRequest(bytes, 0);
         const answer = this.#answer(socket, frame);
         if (answer === 'reset') {
           socket.resetAndDestroy();
@@ -142,7 +140,6 @@ export class ReferenceServer {
         }
         if (answer !== 'ignore') out.push(answer);
       }
-      bytes = bytes.subarray(at);
       if (out.length > 0) socket.write(Buffer.concat(out));
     });
   }

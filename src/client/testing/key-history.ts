@@ -1,46 +1,50 @@
-/** The last change of each key of the in-memory node, from which it answers `explain` as a real node does. */
+/** Remembers why keys of the in-memory node are gone, and answers `explain` as a real node does. */
 
-import { EventKind, type KeyFacts, Status, type Version } from '../../protocol/index.js';
-import type { Item, Listener, Reply } from './memory-node.js';
+import { EventKind, type KeyFacts, type MissCause, Status, type Version } from '../../protocol/index.js';
+import { LinkedMap } from '../base/linked-map.js';
+import { type Item, idOf, type Listener, wrapperOf } from './memory-items.js';
+import type { Reply } from './memory-node.js';
 
-/** Removals are forgotten when there are this many, as on a real node. */
-const REMOVALS_MAX = 100_000;
+/** About 100,000 removals. Older ones are forgotten, as on a real node. */
+const REMOVALS_BYTES_MAX = 16 * 2 ** 20;
+const REMOVAL_BYTES = 150;
+/** Values up to this size are told whole, since they may be the markers of tags. */
+const MARKER_BYTES_MAX = 64;
 
-interface Change {
+interface Removal {
+  readonly cause: MissCause;
+  readonly keyBytes: number;
   atMs: number;
-  /** Undefined for a delete. */
-  expiresAt: number | undefined;
 }
 
 export class KeyHistory implements Listener {
   /** By key, as latin1. */
-  readonly #changes = new Map<string, Change>();
+  readonly #removals = new LinkedMap<string, Removal>(({ keyBytes }) => REMOVAL_BYTES + keyBytes);
 
   /** `next` is told of all events too. */
   constructor(
     private readonly items: () => ReadonlyMap<string, Item>,
     private readonly next: Listener,
+    private readonly bytesMax = REMOVALS_BYTES_MAX,
   ) {}
 
-  happened(kind: number, key: Buffer): void {
-    const [id, items] = [key.toString('latin1'), this.items()];
-    if (this.#changes.size >= items.size + REMOVALS_MAX)
-      for (const known of this.#changes.keys()) if (!items.has(known)) this.#changes.delete(known);
-    const expiresAt = kind === EventKind.WRITTEN ? items.get(id)?.expiresAt : undefined;
-    if (kind !== EventKind.EXPIRED) this.#changes.set(id, { atMs: Date.now(), expiresAt });
+  happened(kind: number, key: Buffer, expired?: Item): void {
+    if (expired !== undefined) this.#note(idOf(key), 'expired', expired.expiresAt);
+    if (kind === EventKind.DELETED) this.#note(idOf(key), 'deleted', Date.now());
     this.next.happened(kind, key);
   }
 
-  gap(): void {
-    this.next.gap();
+  clearing(prefix: Buffer): void {
+    this.next.clearing(prefix);
   }
 
-  /** Makes all changes older, as if this time had passed. */
+  evicted(id: string): void {
+    this.#note(id, 'evicted', Date.now());
+  }
+
+  /** Makes all removals older, as if this time had passed. */
   age(ms: number): void {
-    for (const change of this.#changes.values()) {
-      change.atMs -= ms;
-      if (change.expiresAt !== undefined) change.expiresAt -= ms;
-    }
+    for (const id of this.#removals.keys()) (this.#removals.get(id) as Removal).atMs -= ms;
   }
 
   /** Takes the value of an OPERATE. Undefined: it is another question. */
@@ -51,14 +55,17 @@ export class KeyHistory implements Listener {
     return { status: Status.OK, value: Buffer.from(JSON.stringify(facts)) };
   }
 
+  #note(id: string, cause: MissCause, atMs: number): void {
+    this.#removals.set(id, { cause, atMs, keyBytes: id.length });
+    this.#removals.trim({ bytesMax: this.bytesMax });
+  }
+
   #factsOf(id: string): KeyFacts {
-    const [item, change] = [this.items().get(id), this.#changes.get(id)];
+    const [item, removal] = [this.items().get(id), this.#removals.get(id)];
     const known = { nowMs: Date.now(), role: 'leader' } as const;
-    if (change === undefined) return known;
-    const { atMs, expiresAt } = change;
-    if (expiresAt === undefined) return { ...known, removal: { cause: 'deleted', atMs } };
-    if (item === undefined || expiresAt <= known.nowMs)
-      return { ...known, removal: { cause: 'expired', atMs: expiresAt } };
+    if (item === undefined) return { ...known, removal: removal && { cause: removal.cause, atMs: removal.atMs } };
+    const { writtenAt: atMs = 0, expiresAt } = item;
+    if (expiresAt <= known.nowMs) return { ...known, removal: { cause: 'expired', atMs: expiresAt } };
     return {
       ...known,
       // Epoch 1 and node 1, as in the node's other answers.
@@ -68,8 +75,8 @@ export class KeyHistory implements Listener {
         valueBytes: item.value.length,
         memoryBytes: id.length + item.value.length,
         expiresAt: Number.isFinite(expiresAt) ? expiresAt : 0,
-        isProtected: false,
-        wrapping: item.value.toString('base64'),
+        isProtected: item.isProtected === true,
+        wrapping: (item.value.length <= MARKER_BYTES_MAX ? item.value : wrapperOf(item)).toString('base64'),
       },
     };
   }

@@ -18,7 +18,8 @@ import type { Topology } from '../routing/router.js';
 import { isFor, type Watchable, type Watcher } from '../routing/watches.js';
 import { KeyHistory } from './key-history.js';
 import { LockClock } from './lock-clock.js';
-import { type Listener, MemoryNode } from './memory-node.js';
+import type { Listener } from './memory-items.js';
+import { MemoryNode } from './memory-node.js';
 
 const NAME = 'fake';
 const ADDRESS = 'fake:7411';
@@ -39,7 +40,9 @@ export class MemoryFleet extends Fleet {
   /** A holder renews its lock however fast a test's time runs. So locks age only while calls fail. */
   readonly #leaseClock = new LockClock();
   readonly #history: KeyHistory = new KeyHistory(() => this.#node.items, this.#watches);
-  readonly #node = new MemoryNode(() => (this.#isForLock ? this.#leaseClock.now() : Date.now()), this.#history);
+  readonly #node = new MemoryNode(() => (this.#isForLock ? this.#leaseClock.now() : Date.now()), {
+    listener: this.#history,
+  });
   #isForLock = false;
   #failure: HengeErrorCode | undefined;
   #isClosed = false;
@@ -200,6 +203,10 @@ class MemoryWatches implements Watchable, Listener {
   /** Clears near caches, which expire their items by another clock than the node's. */
   forgetNear(): void {
     for (const watcher of this.#watchers) if (watcher instanceof Near) watcher.clear();
+  }
+
+  clearing(): void {
+    this.gap();
   }
 
   gap(isWhole = true): void {

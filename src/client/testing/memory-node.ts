@@ -1,16 +1,17 @@
 /**
- * A node over a Map: it answers one request at a time as a real node does, without sockets, copies or eviction. The
- * fake client of `henge/testing` asks it, and so does this project's own reference server.
+ * A node over a Map: it answers one request at a time like a real node, without sockets or copies. The fake client of
+ * `henge/testing` asks it, and so do the development node (src/dev-node/) and the tests' reference server. It trusts
+ * the shape of requests, and evicts only if it is given a budget.
  */
 
 import {
-  byteList,
   Encoding,
   EventKind,
   Hint,
   IF_UNWRAPPED_AT,
   Limit,
   META_BYTES,
+  OPCODES,
   Opcode,
   type OpcodeWith,
   RequestFlag,
@@ -18,29 +19,17 @@ import {
   type ResponseFrame,
   Status,
 } from '../../protocol/index.js';
-import { hasWrapper, innerOf, isWrapped } from '../codec/codec.js';
+import { LinkedMap } from '../base/linked-map.js';
+import { isWrapped } from '../codec/codec.js';
 import { envelopeBytesOf } from '../codec/envelope.js';
 import { decodeHead, encodeHead } from '../large/head.js';
 import { LOCK_MARK, QUEUE_SUFFIX } from '../locks/store.js';
 import { clockKey } from '../tags/markers.js';
+import { type Budget, type Item, idOf, type Listener, wrapperOf } from './memory-items.js';
+import { scanStep } from './memory-scan.js';
 
 export type Reply = Pick<ResponseFrame, 'status'> & Partial<ResponseFrame>;
 type Handler = (frame: RequestFrame) => Reply;
-
-export interface Item {
-  encoding: number;
-  value: Buffer;
-  /** Infinity: never. */
-  expiresAt: number;
-  /** First part of the item's version. */
-  time: bigint;
-  /** Nothing is evicted here, but a TOUCH may depend on it. */
-  isProtected?: boolean | undefined;
-  /** When a caller last got the lease to load this value; 0: never. */
-  leasedAt?: number;
-  /** The lease was given back, so the next caller may load. */
-  isOpen?: boolean;
-}
 
 /**
  * As in native/commands/fill_leases.h: lifetime of a lease's token, and how long other callers wait for a loader
@@ -51,10 +40,19 @@ const LEASE_HELD_MS = 2_048;
 const HOLDERS_FLAGS = RequestFlag.RENEW | RequestFlag.GIVE_BACK;
 const NOTHING = Buffer.alloc(0);
 
-/** Is told of changed keys, as the watchers of a real node are. */
-export interface Listener {
-  happened(kind: number, key: Buffer): void;
-  gap(): void;
+/** About 30,000 loads at a time. A load whose token was dropped is not stored. */
+const TOKENS_BYTES_MAX = 8 * 2 ** 20;
+const TOKEN_BYTES = 256;
+/** Removals in a sweep or a step of a clear. Clients leave a node that is silent for long. */
+const REMOVALS_MAX = 5_000;
+/** A clear without a step for so long has lost its client. */
+const CLEAR_PAUSE_MS_MAX = 10_000;
+
+interface Surroundings {
+  readonly listener?: Listener;
+  readonly budget?: Budget;
+  /** Versions follow the clock, as a real node's do, so that they grow across restarts too. */
+  readonly hasTimedVersions?: boolean;
 }
 
 export class MemoryNode {
@@ -62,13 +60,17 @@ export class MemoryNode {
   items = new Map<string, Item>();
   valueBytesMax: number = Limit.VALUE_BYTES_DEFAULT;
   #time = 1n << 40n;
+  #keysCreated = 0;
+  #clearedAt = 0;
+  /** For the prefix of each unfinished clear, the time up to which its items count as deleted. */
+  readonly #clears = new Map<string, bigint>();
   /** Tokens of fill leases for keys that are missing. */
-  readonly #tokens = new Map<string, Item>();
+  readonly #tokens = new LinkedMap<string, Item & { keyBytes: number }>(({ keyBytes }) => TOKEN_BYTES + keyBytes);
 
   /** `now`: milliseconds since 1970. */
   constructor(
     private readonly now: () => number,
-    private readonly listener?: Listener,
+    private readonly around: Surroundings = {},
   ) {}
 
   run(frame: RequestFrame): Reply {
@@ -94,11 +96,12 @@ export class MemoryNode {
   /** Makes all items and leases older, as if this time had passed. */
   age(ms: number): void {
     // The client would have renewed the token of a missing clock in that time (tags/load-stamps.ts).
-    const tokens = [...this.#tokens].filter(([id]) => !id.endsWith(clockKey(''))).map(([, token]) => token);
+    const tokens = this.#tokens.keys().flatMap((id) => (id.endsWith(clockKey('')) ? [] : (this.#tokens.get(id) ?? [])));
     // Locks have a clock of their own (memory-fleet.ts).
     const items = [...this.items].filter(([id]) => !id.includes(LOCK_MARK)).map(([, item]) => item);
     for (const item of [...items, ...tokens]) {
       item.expiresAt -= ms;
+      if (item.writtenAt !== undefined) item.writtenAt -= ms;
       if (item.leasedAt !== undefined) item.leasedAt -= ms;
       const at = item.encoding === Encoding.TAGGED ? envelopeBytesOf(item.value) : 0;
       const encoding = at > 0 ? item.value[at - 1] : item.encoding;
@@ -112,26 +115,75 @@ export class MemoryNode {
     }
   }
 
+  /** Removes some of the expired items that nobody has asked for, and of those that an abandoned clear has left. */
+  sweep(): void {
+    const now = this.now();
+    // A clear that goes on counts what it removes.
+    if (now - this.#clearedAt < CLEAR_PAUSE_MS_MAX && this.#clears.size > 0) return;
+    let removed = 0;
+    for (const [id, item] of this.items) {
+      if (!this.#hasEnded(id, item, now)) continue;
+      this.#find(Buffer.from(id, 'latin1'));
+      if (++removed === REMOVALS_MAX) return;
+    }
+    this.#clears.clear();
+  }
+
   #find(key: Buffer): Item | undefined {
     const id = idOf(key);
     const item = this.items.get(id);
-    if (item === undefined || item.expiresAt > this.now()) return item;
-    this.items.delete(id);
-    this.listener?.happened(EventKind.EXPIRED, key);
+    if (item === undefined || !this.#hasEnded(id, item, this.now())) return item;
+    this.#remove(id);
+    if (this.#isCleared(id, item)) this.around.listener?.happened(EventKind.DELETED, key);
+    else this.around.listener?.happened(EventKind.EXPIRED, key, item);
     return undefined;
   }
 
-  #put(key: Buffer, item: Pick<Item, 'encoding' | 'value' | 'expiresAt' | 'isProtected'>): Item {
-    const { encoding, value, expiresAt, isProtected } = item;
-    const stored = { encoding, value: Buffer.from(value), expiresAt, isProtected, time: ++this.#time };
-    this.items.set(idOf(key), stored);
-    this.#tokens.delete(idOf(key));
-    this.listener?.happened(EventKind.WRITTEN, key);
-    return stored;
+  #hasEnded(id: string, item: Item, now: number): boolean {
+    return item.expiresAt <= now || this.#isCleared(id, item);
+  }
+
+  #isCleared(id: string, item: Item): boolean {
+    for (const [prefix, horizon] of this.#clears)
+      if (item.time <= horizon && id.startsWith(prefix)) return !id.includes(LOCK_MARK);
+    return false;
+  }
+
+  /** Stores the item and completes `reply`, unless the budget refuses it. */
+  #put({ key, flags }: RequestFrame, content: Omit<Item, 'time'>, reply?: Partial<Reply>): Reply {
+    const { budget, listener } = this.around;
+    const { encoding, expiresAt, isProtected } = content;
+    const id = idOf(key);
+    // Not from Node's pool, where a small value would keep a whole block alive.
+    const value = Buffer.alloc(content.value.length);
+    value.set(content.value);
+    const order = this.items.get(id)?.order ?? ++this.#keysCreated;
+    const item = { encoding, value, expiresAt, isProtected, order, time: this.#nextTime(), writtenAt: this.now() };
+    if (budget?.admit(id, item) === false) return { status: Status.PROTECTED_FULL };
+    this.items.set(id, item);
+    this.#tokens.delete(id);
+    listener?.happened(EventKind.WRITTEN, key);
+    for (let victim = budget?.victim(); victim !== undefined; victim = budget?.victim()) {
+      this.#remove(victim);
+      listener?.evicted?.(victim);
+    }
+    return { status: Status.OK, ...reply, ...this.#metaOf(flags, item) };
+  }
+
+  #remove(id: string): void {
+    this.items.delete(id);
+    this.around.budget?.release(id);
+  }
+
+  #nextTime(): bigint {
+    const least = this.around.hasTimedVersions ? BigInt(this.now()) << 16n : 0n;
+    this.#time = least > this.#time ? least : this.#time + 1n;
+    return this.#time;
   }
 
   #get({ key, flags }: RequestFrame): Reply {
     const item = this.#find(key);
+    this.around.budget?.use(idOf(key));
     const wantsLease = (flags & RequestFlag.LEASE) !== 0;
     if (item === undefined) return wantsLease ? this.#leaseMissing(key, flags) : { status: Status.NOT_FOUND };
     const isValueless = (flags & RequestFlag.NO_VALUE) !== 0;
@@ -147,9 +199,12 @@ export class MemoryNode {
     const found = this.#tokens.get(idOf(key));
     const isGood = found !== undefined && found.expiresAt > this.now();
     if (!isGood && (flags & HOLDERS_FLAGS) !== 0) return { status: Status.NOT_FOUND };
-    const token = isGood ? found : { encoding: 0, value: NOTHING, expiresAt: 0, time: ++this.#time };
+    const token = isGood
+      ? found
+      : { encoding: 0, value: NOTHING, expiresAt: 0, time: this.#nextTime(), keyBytes: key.length };
     token.expiresAt = this.now() + LEASE_LIFE_MS;
     this.#tokens.set(idOf(key), token);
+    this.#tokens.trim({ bytesMax: TOKENS_BYTES_MAX });
     const hints = this.#lease(token, flags);
     return { status: Status.NOT_FOUND, hints, ...this.#metaOf(RequestFlag.WANT_META, token) };
   }
@@ -165,7 +220,8 @@ export class MemoryNode {
     return 0;
   }
 
-  #set({ key, value, flags, encoding, extras }: RequestFrame): Reply {
+  #set(frame: RequestFrame): Reply {
+    const { key, value, flags, encoding, extras } = frame;
     if (value.length > this.valueBytesMax) return { status: Status.TOO_LARGE };
     const item = this.#find(key);
     if ((flags & RequestFlag.IF_ABSENT) !== 0 && item !== undefined)
@@ -181,10 +237,9 @@ export class MemoryNode {
     const needsExpiry = asksProtection(flags) && item?.expiresAt === Number.POSITIVE_INFINITY;
     const expiresAt = keepsTtl && !needsExpiry ? item.expiresAt : this.#expiryOf(extras, 0);
     const isAsked = keepsTtl && (flags & (RequestFlag.WANT_META | RequestFlag.IF_VERSION)) === RequestFlag.WANT_META;
-    const met = isAsked && described(item, true);
+    const met = isAsked ? described(item, true) : {};
     const isProtected = asksProtection(flags) || (keepsTtl && item.isProtected);
-    const stored = this.#put(key, { encoding, value, expiresAt, isProtected });
-    return { status: Status.OK, ...met, ...this.#metaOf(flags, stored) };
+    return this.#put(frame, { encoding, value, expiresAt, isProtected }, met);
   }
 
   #delete({ key, flags, extras }: RequestFrame): Reply {
@@ -192,15 +247,16 @@ export class MemoryNode {
     this.#tokens.delete(idOf(key));
     const isOther = (flags & RequestFlag.IF_VERSION) !== 0 && item?.time !== extras.readBigUInt64LE(0);
     if (item !== undefined && isOther) return { status: Status.VERSION_MISMATCH };
-    this.listener?.happened(EventKind.DELETED, key);
+    this.around.listener?.happened(EventKind.DELETED, key);
     if (item === undefined) return { status: Status.NOT_FOUND };
-    this.items.delete(idOf(key));
+    this.#remove(idOf(key));
     return { status: Status.OK, ...(wantsWrapper(flags) && described(item, true)) };
   }
 
   #lock(frame: RequestFrame): Reply {
     if (this.#find(frame.key) !== undefined) return { status: Status.EXISTS };
-    return this.#queueBytesOf(frame.key) > 0 ? { status: Status.QUEUED } : this.#set(frame);
+    if (this.#queueBytesOf(frame.key) > 0) return { status: Status.QUEUED };
+    return this.#set({ ...frame, flags: frame.flags & OPCODES.LOCK.flags });
   }
 
   #unlock(frame: RequestFrame): Reply {
@@ -222,12 +278,15 @@ export class MemoryNode {
     if (isOther || isExposed) return { status: Status.VERSION_MISMATCH, ...this.#metaOf(flags, item) };
     item.expiresAt = this.#expiryOf(extras, 0);
     item.isProtected &&= item.expiresAt !== Number.POSITIVE_INFINITY;
-    item.time = ++this.#time;
-    this.listener?.happened(EventKind.WRITTEN, key);
+    item.time = this.#nextTime();
+    item.writtenAt = this.now();
+    this.around.budget?.admit(idOf(key), item);
+    this.around.listener?.happened(EventKind.WRITTEN, key);
     return { status: Status.OK, ...(wantsWrapper(flags) && described(item, true)), ...this.#metaOf(flags, item) };
   }
 
-  #increment({ key, flags, extras, encoding }: RequestFrame): Reply {
+  #increment(frame: RequestFrame): Reply {
+    const { key, flags, extras, encoding } = frame;
     const item = this.#find(key);
     if (item === undefined && (flags & RequestFlag.NO_CREATE) !== 0) return { status: Status.NOT_FOUND };
     const isInteger = item === undefined || item.encoding === Encoding.INTEGER || item.encoding === Encoding.BIGINT;
@@ -237,62 +296,49 @@ export class MemoryNode {
     const value = Buffer.alloc(8);
     value.writeBigInt64LE(sum);
     const created = { encoding, expiresAt: this.#expiryOf(extras, 16), isProtected: asksProtection(flags) };
-    const stored = this.#put(key, { ...(item ?? created), value });
-    return { status: Status.OK, value, ...this.#metaOf(flags, stored) };
+    return this.#put(frame, { ...(item ?? created), value }, { value });
   }
 
-  #append({ key, flags, extras, value, encoding }: RequestFrame): Reply {
+  #append(frame: RequestFrame): Reply {
+    const { key, flags, extras, value, encoding } = frame;
     const item = this.#find(key);
     if (item === undefined && (flags & RequestFlag.NO_CREATE) !== 0) return { status: Status.NOT_FOUND };
     if (item !== undefined && item.encoding > Encoding.UTF8) return { status: Status.NOT_TEXT, ...described(item) };
     const grown = item === undefined ? value : Buffer.concat([item.value, value]);
     if (grown.length > this.valueBytesMax) return { status: Status.TOO_LARGE };
     const created = { encoding, expiresAt: this.#expiryOf(extras, 0), isProtected: asksProtection(flags) };
-    this.#put(key, { ...(item ?? created), value: grown });
     const length = Buffer.alloc(4);
     length.writeUInt32LE(grown.length);
-    return { status: Status.OK, value: length };
+    return this.#put(frame, { ...(item ?? created), value: grown }, { value: length });
   }
 
-  /** The cursor is the number of keys returned so far. */
-  #scan({ key: prefix, flags, extras }: RequestFrame): Reply {
-    const from = Number(extras.readBigUInt64LE(0));
-    const wanted = extras.readUInt16LE(8);
-    const keys = this.#keysBehind(prefix);
-    const isMarked = (key: string): boolean => wantsWrapper(flags) && isWrapped(this.items.get(key)?.encoding ?? 0);
-    const listed = keys
-      .slice(from, from + wanted)
-      .flatMap((key) => (isMarked(key) ? ['', key] : key))
-      .map((key) => Buffer.from(key, 'latin1'));
-    const next = Buffer.alloc(8);
-    next.writeBigUInt64LE(BigInt(from + wanted < keys.length ? from + wanted : 0));
-    return { status: Status.OK, extras: next, value: byteList(listed) };
-  }
-
-  /** Takes two steps: the first one only returns the horizon. */
-  #clear({ key: prefix, extras }: RequestFrame): Reply {
-    const answer = Buffer.alloc(20);
-    if (extras.readBigUInt64LE(0) === 0n) {
-      answer.writeBigUInt64LE(1n, 0);
-      answer.writeBigUInt64LE(this.#time, 8);
-      return { status: Status.OK, extras: answer };
-    }
-    const horizon = extras.readBigUInt64LE(8);
-    const old = this.#keysBehind(prefix).filter((key) => (this.items.get(key)?.time ?? 0n) <= horizon);
-    this.listener?.gap();
-    for (const key of old) {
-      this.items.delete(key);
-      this.listener?.happened(EventKind.DELETED, Buffer.from(key, 'latin1'));
-    }
-    for (const key of this.#tokens.keys()) if (key.startsWith(idOf(prefix))) this.#tokens.delete(key);
-    answer.writeUInt32LE(old.length, 16);
-    return { status: Status.OK, extras: answer };
-  }
-
-  #keysBehind(prefix: Buffer): string[] {
+  #scan(frame: RequestFrame): Reply {
     const now = this.now();
-    const living = [...this.items].filter(([key, item]) => key.startsWith(idOf(prefix)) && item.expiresAt > now);
-    return living.map(([key]) => key);
+    const hasEnded = (id: string, item: Item): boolean => this.#hasEnded(id, item, now);
+    return { status: Status.OK, ...scanStep(this.items, frame, { hasEnded, keysCreated: this.#keysCreated }) };
+  }
+
+  /** As on a real node, the first step ends all keys but those of locks, and the others free their memory. */
+  #clear({ key, extras }: RequestFrame): Reply {
+    const [prefix, now, answer] = [idOf(key), this.now(), Buffer.alloc(20)];
+    if (extras.readBigUInt64LE(0) === 0n) {
+      this.#clears.set(prefix, this.#time);
+      for (const id of this.#tokens.keys()) if (id.startsWith(prefix)) this.#tokens.delete(id);
+      this.around.listener?.clearing(key);
+    }
+    let [removed, count] = [0, 0];
+    for (const [id, item] of this.items) {
+      if (!id.startsWith(prefix) || !this.#isCleared(id, item)) continue;
+      this.#find(Buffer.from(id, 'latin1'));
+      if (item.expiresAt > now) count++;
+      if (++removed === REMOVALS_MAX) break;
+    }
+    if (removed < REMOVALS_MAX) this.#clears.delete(prefix);
+    else this.#clearedAt = now;
+    answer[0] = Number(extras.readBigUInt64LE(0) === 0n || this.#clears.has(prefix));
+    answer.writeBigUInt64LE(this.#time, 8);
+    answer.writeUInt32LE(count, 16);
+    return { status: Status.OK, extras: answer };
   }
 
   #expiryOf(extras: Buffer, at: number): number {
@@ -316,12 +362,6 @@ const asksProtection = (flags: number): boolean => (flags & RequestFlag.PROTECT)
 const wantsWrapper = (flags: number): boolean => (flags & RequestFlag.WANT_WRAPPER) !== 0;
 
 /** What a response says of the item that its request met (native/commands/wrappers.h). */
-function described({ encoding, value }: Item, withWrapper = false): Partial<Reply> {
-  const reply = { hints: Hint.DESCRIBED, encoding };
-  if (!withWrapper || !hasWrapper(encoding)) return reply;
-  const inner = innerOf({ encoding, bytes: value });
-  const contentBytes = inner.encoding === Encoding.CHUNKED ? 0 : inner.bytes.length;
-  return { ...reply, value: value.subarray(0, value.length - contentBytes) };
+function described(item: Item, withWrapper = false): Partial<Reply> {
+  return { hints: Hint.DESCRIBED, encoding: item.encoding, ...(withWrapper && { value: wrapperOf(item) }) };
 }
-
-const idOf = (key: Buffer): string => key.toString('latin1');

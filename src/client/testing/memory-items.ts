@@ -1,0 +1,48 @@
+/** The items of the in-memory node, and the parts that follow their changes. */
+
+import { Encoding } from '../../protocol/index.js';
+import { hasWrapper, innerOf } from '../codec/codec.js';
+
+export interface Item {
+  encoding: number;
+  value: Buffer;
+  /** Infinity: never. */
+  expiresAt: number;
+  /** First part of the item's version. */
+  time: bigint;
+  writtenAt?: number;
+  /** Counts the keys as they are created, so it grows along the map. */
+  order?: number;
+  isProtected?: boolean | undefined;
+  /** When a caller last got the lease to load this value; 0: never. */
+  leasedAt?: number;
+  /** The lease was given back, so the next caller may load. */
+  isOpen?: boolean;
+}
+
+/** Is told of changed keys, as the watchers of a real node are. */
+export interface Listener {
+  happened(kind: number, key: Buffer, expired?: Item): void;
+  clearing(prefix: Buffer): void;
+  evicted?(id: string): void;
+}
+
+/** Bounds the memory of items. */
+export interface Budget {
+  /** Counts the item in place of the key's last one. False: it cannot be protected, and nothing has changed. */
+  admit(id: string, item: Item): boolean;
+  use(id: string): void;
+  release(id: string): void;
+  /** The key to evict next; undefined if all fit. */
+  victim(): string | undefined;
+}
+
+/** A key as maps have it. */
+export const idOf = (key: Buffer): string => key.toString('latin1');
+
+/** An item's tags, time of freshness and head of chunks, without the value inside (native/commands/wrappers.h). */
+export function wrapperOf({ encoding, value }: Item): Buffer {
+  if (!hasWrapper(encoding)) return Buffer.alloc(0);
+  const inner = innerOf({ encoding, bytes: value });
+  return value.subarray(0, value.length - (inner.encoding === Encoding.CHUNKED ? 0 : inner.bytes.length));
+}
