@@ -16,13 +16,17 @@ uint64_t sinceWord(uint64_t ms, uint64_t before) { return ms << 16 | ((before + 
 
 }  // namespace
 
-uint64_t watermarkAgeMs(const View& view, uint16_t node) {
-  for (uint32_t i = 0; i < PEERS_MAX && node != 0; i++) {
-    if (view.peers[i].node.load(std::memory_order_acquire) != node) continue;
-    const uint64_t heardAtMs = view.peers[i].heardAtMs.load(std::memory_order_acquire);
-    return WATERMARK_LAG_MS + std::min(std::max(steadyMs(view), heardAtMs) - heardAtMs, SILENCE_MS_MAX);
+// This node's own watermark is by the leader's clock too, and also stands still while the leader is silent.
+Version rankByWatermark(const View& view, const Version& version) {
+  for (uint32_t i = 0; i < PEERS_MAX && version.node != 0; i++) {
+    const Peer& peer = view.peers[i];
+    if (peer.node.load(std::memory_order_acquire) != version.node) continue;
+    const uint64_t watermarkMs = peer.watermark.load(std::memory_order_relaxed) & SINCE_NOTHING;
+    const uint64_t untilMs = (version.time >> 16) + WATERMARK_LAG_MS;
+    const bool isGone = steadyMs(view) >= peer.heardAtMs.load(std::memory_order_acquire) + SILENCE_MS_MAX;
+    return isGone || untilMs < watermarkMs ? version : Version{UINT32_MAX, untilMs - watermarkMs, version.node};
   }
-  return 0;
+  return version;
 }
 
 uint32_t Peers::find(uint16_t node) const {

@@ -19,8 +19,8 @@ struct View;
 
 // See forgotten_keys.h.
 void noteForgotten(const View& view, uint64_t hash, uint16_t slot, const Version& version);
-// How old the watermark of another replica of this leader may be. It stands still while the leader is silent.
-uint64_t watermarkAgeMs(const View& view, uint16_t node);
+// The version itself, or a rank above all versions if another replica of its leader may have an older watermark.
+Version rankByWatermark(const View& view, const Version& version);
 
 struct View : Shape {
   char* base = nullptr;
@@ -121,15 +121,12 @@ struct View : Shape {
     if (versionGhostsOf(segment).put(hash, version, slot, &displaced, [this](const auto& one) { return rankOf(one); }))
       forgetVersion(displaced.hash, displaced.slot, displaced.version());
   }
-  // A stand-in's ghosts age from the lagging copy's watermark, because its failover will ask for all that is younger.
-  // That holds through the epoch after the stand-in has left, in which the copy may still be unproven.
+  // A stand-in forgets last what a failover would ask it for. So does one that has left the row, whose other copies may
+  // still be unproven.
   Version rankOf(const VersionGhosts::Ghost& ghost) const {
-    const Slot& slot = slots[ghost.slot];
-    const auto state = static_cast<SlotState>(slot.state);
-    const bool hasLeft = state == SlotState::NONE && ghost.epoch + 1 == slot.epoch;
-    if (state != SlotState::JOINING && !hasLeft) return ghost.version();
-    const uint32_t epoch = hasLeft ? slot.epoch : ghost.epoch;
-    return {epoch, ghost.time + (watermarkAgeMs(*this, ghost.node) << 16), ghost.node};
+    const auto state = static_cast<SlotState>(slots[ghost.slot].state);
+    const bool mayStandIn = state == SlotState::JOINING || state == SlotState::NONE;
+    return mayStandIn ? rankByWatermark(*this, ghost.version()) : ghost.version();
   }
   void forgetVersion(uint64_t hash, uint16_t slot, const Version& version) const {
     if ((slots[slot].flags & SlotFlag::POSSIBLE_LOSS) != 0) noteForgotten(*this, hash, slot, version);
