@@ -1,5 +1,8 @@
 # Alert rules for Prometheus. They expect a scrape job named henge that reads /metrics of every node. `runbook` names the
 # section of the documentation that says what to do.
+#
+# The labels job, cluster, namespace and service tell clusters apart, so each `by` and `on` lists them. The Prometheus
+# operator sets the last two. Any may be missing.
 groups:
   - name: henge
     rules:
@@ -10,6 +13,16 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not answer'
           runbook: docs/operating/runbooks.md#a-machine-died
+      # A deleted pod is no target, so it has no `up` of 0. absent() would miss one cluster of several.
+      - alert: HengeClusterGone
+        expr: >
+          count by (job, cluster, namespace, service) (count_over_time(up{job="henge"}[1d]))
+          unless on (job, cluster, namespace, service) up{job="henge"}
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'all nodes of a cluster have vanished from the targets of Prometheus'
+          runbook: docs/operating/monitoring.md#alerts
       - alert: HengeNodeNotServing
         expr: henge_up == 0 unless henge_joining == 1 unless henge_returning == 1
         for: 2m
@@ -29,17 +42,17 @@ groups:
           runbook: docs/operating/rebalancing.md#adding-and-draining-nodes
       - alert: HengeRebalanceStalled
         expr: >
-          max by (job) (henge_rebalance_slots{state="left"}) > 0
-          unless on (job) henge_rebalance_paused == 1
-          unless on (job) henge_joining == 1
-          unless on (job) changes(henge_rebalance_bytes{state="done"}[15m]) > 0
+          max by (job, cluster, namespace, service) (henge_rebalance_slots{state="left"}) > 0
+          unless on (job, cluster, namespace, service) henge_rebalance_paused == 1
+          unless on (job, cluster, namespace, service) henge_joining == 1
+          unless on (job, cluster, namespace, service) changes(henge_rebalance_bytes{state="done"}[15m]) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: 'a rebalance has {{ $value }} slots left, but no data moves'
           runbook: docs/operating/rebalancing.md#adding-and-draining-nodes
       - alert: HengeUnderReplicated
-        expr: max by (job) (henge_under_replicated_slots) > 0
+        expr: max by (job, cluster, namespace, service) (henge_under_replicated_slots) > 0
         for: 5m
         labels: { severity: critical }
         annotations:
@@ -54,14 +67,16 @@ groups:
           runbook: docs/operating/monitoring.md#cut-links
       # Every node reports all slow and demoted members, since a slow one may miss its own scrapes.
       - alert: HengeNodeSlow
-        expr: max by (job, member) (henge_member_slow) unless on (job, member) henge_member_demoted
+        expr: >
+          max by (job, cluster, namespace, service, member) (henge_member_slow)
+          unless on (job, cluster, namespace, service, member) henge_member_demoted
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.member }} is slow and still leads its slots; henge status says why'
           runbook: docs/operating/slow-nodes.md#a-slow-node-is-not-demoted
       - alert: HengeNodeDemoted
-        expr: max by (job, member) (henge_member_demoted{cause="slow"})
+        expr: max by (job, cluster, namespace, service, member) (henge_member_demoted{cause="slow"})
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -88,7 +103,7 @@ groups:
           summary: 'the {{ $labels.certificate }} certificate of {{ $labels.instance }} has expired, or expires within 14 days'
           runbook: docs/operating/monitoring.md#alerts
       - alert: HengeMemberAway
-        expr: max by (job) (henge_members{state="away"}) > 0
+        expr: max by (job, cluster, namespace, service) (henge_members{state="away"}) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -103,7 +118,7 @@ groups:
           runbook: docs/operating/runbooks.md#failover
       # increase() would miss a loss that new nodes report, whose series begin with it.
       - alert: HengeWritesLost
-        expr: time() - max by (job) (henge_last_loss_timestamp_seconds > 0) < 3600
+        expr: time() - max by (job, cluster, namespace, service) (henge_last_loss_timestamp_seconds > 0) < 3600
         labels: { severity: critical }
         annotations:
           summary: 'acknowledged writes were lost, or may have been; henge losses says when, and in how many slots'
@@ -172,14 +187,17 @@ groups:
           runbook: docs/operating/monitoring.md#alerts
       # increase() would miss a first burst, with which the counter's series begins.
       - alert: HengeRedisCommandsRefused
-        expr: time() - max by (job, reason) (henge_redis_last_refusal_timestamp_seconds{reason!="unknown"}) < 900
+        expr: >
+          time() - max by (job, cluster, namespace, service, reason)
+          (henge_redis_last_refusal_timestamp_seconds{reason!="unknown"}) < 900
         labels: { severity: warning }
         annotations:
           summary: 'Redis commands were refused ({{ $labels.reason }}); henge doctor names them and their clients'
           runbook: docs/operating/runbooks.md#redis-commands-are-refused
       - alert: HengeSlow
         expr: >
-          histogram_quantile(0.99, sum by (job, instance, le) (rate(henge_command_duration_seconds_bucket[5m]))) > 0.05
+          histogram_quantile(0.99, sum by (job, cluster, namespace, service, instance, le)
+          (rate(henge_command_duration_seconds_bucket[5m]))) > 0.05
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -194,46 +212,47 @@ groups:
           runbook: docs/operating/rebalancing.md#adding-and-draining-nodes
       # Every node reports the links of its cluster. One that is cut off from the relay sees too much lag.
       - alert: HengeRegionBehind
-        expr: min by (job, origin) (henge_relay_lag_seconds) > 30
+        expr: min by (job, cluster, namespace, service, origin) (henge_relay_lag_seconds) > 30
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: 'invalidations of region {{ $labels.origin }} are {{ $value | humanizeDuration }} late'
           runbook: docs/operating/regions.md#warnings-and-alerts
       - alert: HengeRegionMisses
-        expr: max by (job, origin) (henge_relay_lag_exceeded) == 1
+        expr: max by (job, cluster, namespace, service, origin) (henge_relay_lag_exceeded) == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: 'the keys shared with region {{ $labels.origin }} are misses, because its lag is above the limit'
           runbook: docs/operating/regions.md#warnings-and-alerts
       - alert: HengeRegionGap
-        expr: time() - max by (job, origin) (henge_relay_last_gap_timestamp_seconds) < 900
+        expr: time() - max by (job, cluster, namespace, service, origin) (henge_relay_last_gap_timestamp_seconds) < 900
         labels: { severity: warning }
         annotations:
           summary: 'the keys shared with region {{ $labels.origin }} were cleared after a gap'
           runbook: docs/operating/regions.md#warnings-and-alerts
       - alert: HengeRegionLogFull
-        expr: max by (job) (henge_relay_log_bytes / (henge_relay_log_limit_bytes > 0)) > 0.8
+        expr: >
+          max by (job, cluster, namespace, service) (henge_relay_log_bytes / (henge_relay_log_limit_bytes > 0)) > 0.8
         labels: { severity: warning }
         annotations:
           summary: 'the log for other regions is nearly full; a follower that needs more will clear its shared keys'
           runbook: docs/operating/regions.md#warnings-and-alerts
       - alert: HengeFollowerSilent
-        expr: min by (job, follower) (henge_relay_follower_silence_seconds) > 300
+        expr: min by (job, cluster, namespace, service, follower) (henge_relay_follower_silence_seconds) > 300
         labels: { severity: warning }
         annotations:
           summary: 'the follower {{ $labels.follower }} is silent; if it is gone for good, remove it'
           runbook: docs/operating/regions.md#warnings-and-alerts
       - alert: HengeRelayFailing
-        expr: min by (job) (henge_relay_failing) == 1
+        expr: min by (job, cluster, namespace, service) (henge_relay_failing) == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: 'invalidations may not cross to or from other regions; henge region list says why'
           runbook: docs/operating/regions.md#warnings-and-alerts
       - alert: HengeSetsBounce
-        expr: max by (job, prefix) (henge_relay_bouncing) == 1
+        expr: max by (job, cluster, namespace, service, prefix) (henge_relay_bouncing) == 1
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -303,3 +303,24 @@ tests:
     promql_expr_test:
       - { eval_time: 4m, expr: *firing, exp_samples: [] }
       - { eval_time: 8m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeReplicaLagging"}', value: 1 }] }
+  - name: healthy clusters hide no fault of another one
+    interval: 1m
+    input_series:
+      - { series: 'henge_relay_failing{namespace="live",service="a"}', values: 1x5 }
+      - { series: 'henge_relay_failing{namespace="live",service="b"}', values: 0x5 }
+      - { series: 'henge_relay_failing{namespace="staging",service="a"}', values: 0x5 }
+      - { series: 'henge_relay_failing{cluster="us",namespace="live",service="a"}', values: 0x5 }
+    promql_expr_test:
+      - { eval_time: 4m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeRelayFailing"}', value: 1 }] }
+  - name: all pods of one release vanish and return, while another release replaces its pod
+    interval: 1m
+    input_series:
+      - { series: 'up{job="henge",service="a",instance="1"}', values: 1x5 stale }
+      - { series: 'up{job="henge",service="a",instance="2"}', values: _x120 1x10 }
+      - { series: 'up{job="henge",service="b",instance="3"}', values: 1x5 stale }
+      - { series: 'up{job="henge",service="b",instance="4"}', values: _x7 1x130 }
+    promql_expr_test:
+      - { eval_time: 7m, expr: *firing, exp_samples: [] }
+      - { eval_time: 9m, expr: *firing, exp_samples: &gone [{ labels: '{alertname="HengeClusterGone"}', value: 1 }] }
+      - { eval_time: 110m, expr: *firing, exp_samples: *gone }
+      - { eval_time: 125m, expr: *firing, exp_samples: [] }

@@ -48,6 +48,16 @@ it.each(Object.entries(files))('%s use metrics that a node exports', (_, text) =
   expect([...used].filter((name) => !metrics.includes(`# TYPE ${name} `))).toEqual([]);
 });
 
+it('no alert or panel mixes two clusters', () => {
+  const groupings = files.alerts.match(/(?<=\b(by|on) \()[^)]*/g) ?? [];
+  expect(groupings.length).toBeGreaterThan(10);
+  for (const labels of groupings) expect(labels).toMatch(/^job, cluster, namespace, service/);
+  const selectors = JSON.stringify(JSON.parse(files.dashboard).panels).match(/henge_\w+\{[^}]*/g) ?? [];
+  expect(selectors.length).toBeGreaterThan(10);
+  for (const selector of selectors) expect(selector).toMatch(/\$job.*\$cluster.*\$namespace.*\$service/);
+  expect(metrics).not.toMatch(/[{,](cluster|namespace|service)=/);
+});
+
 it('every metric of a link is listed', () => {
   const names = metrics.match(/(?<=^# TYPE )henge_relay_\w+/gm) ?? [];
   expect(
