@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from './ports.js';
@@ -122,6 +122,28 @@ export class Etcd implements AsyncDisposable {
       cpSync(copy, data, { recursive: true });
       await this.restart();
     };
+  }
+
+  /**
+   * Restarts an etcd of one at this revision, like `--bump-revision` of a restore, which etcd 3.4.23 lacks. etcd counts
+   * on from its last compaction, whose revision follows its key in the database, in a page without a checksum.
+   */
+  async raiseRevision(revision: bigint): Promise<void> {
+    const write = () => this.ask('/v3/kv/put', { key: btoa('raised') });
+    const { header } = (await write()) as { header: { revision: string } };
+    await this.ask('/v3/kv/compaction', { revision: header.revision, physical: true });
+    // This brings the compaction to the disk.
+    await this.ask('/v3/maintenance/defragment', {});
+    await this.kill();
+    const [file, key] = [join(this.#folder, this.#member(0).name, 'member/snap/db'), 'finishedCompactRev'];
+    const database = readFileSync(file);
+    for (let at = database.indexOf(key); at >= 0; at = database.indexOf(key, at + 1)) {
+      database.writeBigInt64BE(revision, at + key.length);
+    }
+    writeFileSync(file, database);
+    await this.restart();
+    const raised = (await write()) as { header: { revision: string } };
+    if (BigInt(raised.header.revision) <= revision) throw new Error('etcd has not taken the revision');
   }
 
   /** Sends a request to the JSON gateway of a living member, for changes that bypass the registry under test. */

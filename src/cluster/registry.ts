@@ -30,10 +30,19 @@ export function isSameMemory(held: unknown, value: { readonly incarnation?: stri
   return incarnation !== undefined && incarnation !== '' && incarnation === value.incarnation;
 }
 
+/**
+ * etcd counts revisions in 63 bits, and Kubernetes in up to 128. A revision is a bigint only if a number would round
+ * it, so each has one form, and `===` and `<` are exact. Revisions stay in their process: JSON has no bigint.
+ */
+export type Revision = number | bigint;
+
+export const toRevision = (count: bigint): Revision => (count > Number.MAX_SAFE_INTEGER ? count : Number(count));
+export const revisionAfter = (revision: Revision): Revision => toRevision(BigInt(revision) + 1n);
+
 export interface RegistryRecord {
   readonly key: RecordKey;
   /** 0: there is no such record any more. Its lease ended, or it was deleted. */
-  readonly revision: number;
+  readonly revision: Revision;
   /** Undefined for a record that is gone. */
   readonly value: unknown;
 }
@@ -44,7 +53,7 @@ export interface RegistryRecord {
  */
 export interface Guard {
   readonly key: RecordKey;
-  readonly revision: number;
+  readonly revision: Revision;
 }
 
 export interface Registry {
@@ -66,7 +75,7 @@ export interface Registry {
    * holds. Resolves to the new revision, or to undefined when somebody else was first. After an error the outcome is
    * unknown: read again.
    */
-  put(key: RecordKey, value: unknown, revision: number, guard?: Guard): Promise<number | undefined>;
+  put(key: RecordKey, value: unknown, revision: Revision, guard?: Guard): Promise<Revision | undefined>;
   /**
    * Calls `listener` with every record under `prefix`, and then with every newer version or absence; versions in
    * between may be left out. The watch recovers by itself from faults of the registry, reads the records again from
@@ -108,7 +117,7 @@ export interface Lease {
    * The revision at which this lease got the record: the fencing token, which is higher for each later holder. It stays
    * the record's revision until the value changes, so a guard can name it.
    */
-  heldRevision(key: RecordKey): number | undefined;
+  heldRevision(key: RecordKey): Revision | undefined;
   /**
    * The lease cannot have ended elsewhere before this moment: the time at which the last successful keep-alive was
    * sent, plus the TTL. In milliseconds of the monotonic clock (process.hrtime).

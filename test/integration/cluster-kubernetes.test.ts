@@ -3,12 +3,14 @@
  * clusters share one namespace.
  * @module-tag slow
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { henge } from '../../rig/command.js';
 import { Henge } from '../../src/client/index.js';
 import type { RecordKey } from '../../src/cluster/index.js';
 import { TestCluster } from '../support/cluster.js';
+import { LONG_REVISION } from '../support/etcd.js';
 import { chartRules, hasKubernetes, START_MS_MAX, TestKubernetes } from '../support/kubernetes.js';
 import { SteadyLoad } from '../support/steady-load.js';
 
@@ -45,7 +47,7 @@ const coordinatorOf = async (cluster: TestCluster): Promise<string> =>
 
 describe.runIf(hasKubernetes)('a cluster with its registry in Kubernetes', { timeout: 2 * START_MS_MAX }, () => {
   beforeAll(async () => {
-    kubernetes = await TestKubernetes.start();
+    kubernetes = await TestKubernetes.start(LONG_REVISION);
     const variables = await kubernetes.account('shop', chartRules());
     for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
     command = ['env', ...Object.entries(variables).map(([name, value]) => `${name}=${value}`)];

@@ -3,6 +3,7 @@
  * contract tests of all registries.
  * @module-tag slow
  */
+
 import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
@@ -12,6 +13,7 @@ import { scratch } from '../../rig/folders.js';
 import type { Lease } from '../../src/cluster/index.js';
 import { KubernetesRegistry } from '../../src/daemon/registry/kubernetes/registry.js';
 import { monotonicMs } from '../../src/system/clock.js';
+import { LONG_REVISION } from '../support/etcd.js';
 import {
   type AccountVariables,
   chartRules,
@@ -338,3 +340,21 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
     await expect.poll(() => heard, PATIENCE).toEqual(['config=1', 'config=2']);
   });
 });
+
+test.runIf(hasKubernetes)(
+  'records outlive a jump to long versions',
+  { timeout: 2 * START_MS_MAX },
+  async ({ expect }) => {
+    await using server = await TestKubernetes.start();
+    using registry = open('jump', await server.account('shop', chartRules()));
+    const short = (await registry.put('topology', 'old', 0)) ?? 0;
+    await server.restart(() => server.etcd.raiseRevision(LONG_REVISION));
+    expect(await registry.get('topology')).toMatchObject({ value: 'old', revision: short });
+
+    // A new coordinator stamps the topology.
+    await using lease = await leased(registry, LONG_MS);
+    await lease.hold('coordinator', {});
+    expect(await registry.put('topology', 'new', short)).toBeGreaterThan(LONG_REVISION);
+    expect(await registry.put('topology', 'late', short)).toBeUndefined();
+  },
+);

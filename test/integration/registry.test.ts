@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Etcd } from '../../rig/etcd.js';
-import type { Registry } from '../../src/cluster/index.js';
+import type { Registry, Revision } from '../../src/cluster/index.js';
 import { openRegistry } from '../../src/daemon/registry/index.js';
 import { monotonicMs } from '../../src/system/clock.js';
-import { isEtcdInstalled } from '../support/etcd.js';
+import { isEtcdInstalled, LONG_REVISION } from '../support/etcd.js';
 import { chartRules, hasKubernetes, START_MS_MAX, TestKubernetes } from '../support/kubernetes.js';
 import { follow, Holder, sleep } from '../support/registry.js';
 
@@ -31,6 +31,32 @@ interface Terrain {
   lay(): Promise<Ground>;
 }
 
+const servers = (suffix: string, revision?: bigint): Terrain[] => [
+  {
+    name: `in etcd${suffix}`,
+    isHere: isEtcdInstalled,
+    fatalTtlMs: SHORT_MS,
+    lay: async () => {
+      const etcd = await Etcd.start();
+      if (revision !== undefined) await etcd.raiseRevision(revision);
+      let count = 0;
+      return { locate: async () => `etcd:${etcd.url}/test-${count++}`, close: () => etcd[Symbol.asyncDispose]() };
+    },
+  },
+  {
+    name: `in Kubernetes${suffix}`,
+    isHere: hasKubernetes,
+    fatalTtlMs: SHORT_MS,
+    lay: async () => {
+      const kubernetes = await TestKubernetes.start(revision);
+      const variables = await kubernetes.account('contract', chartRules());
+      for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+      let count = 0;
+      return { locate: async () => `kubernetes:test-${count++}`, close: () => kubernetes[Symbol.asyncDispose]() };
+    },
+  },
+];
+
 const TERRAINS: readonly Terrain[] = [
   {
     name: 'in a folder',
@@ -45,28 +71,8 @@ const TERRAINS: readonly Terrain[] = [
       };
     },
   },
-  {
-    name: 'in etcd',
-    isHere: isEtcdInstalled,
-    fatalTtlMs: SHORT_MS,
-    lay: async () => {
-      const etcd = await Etcd.start();
-      let count = 0;
-      return { locate: async () => `etcd:${etcd.url}/test-${count++}`, close: () => etcd[Symbol.asyncDispose]() };
-    },
-  },
-  {
-    name: 'in Kubernetes',
-    isHere: hasKubernetes,
-    fatalTtlMs: SHORT_MS,
-    lay: async () => {
-      const kubernetes = await TestKubernetes.start();
-      const variables = await kubernetes.account('contract', chartRules());
-      for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
-      let count = 0;
-      return { locate: async () => `kubernetes:test-${count++}`, close: () => kubernetes[Symbol.asyncDispose]() };
-    },
-  },
+  ...servers(''),
+  ...servers(' with long revisions', LONG_REVISION),
 ];
 
 describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ lay, fatalTtlMs }) => {
@@ -119,7 +125,7 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
     });
 
     test('lets exactly one of several writers that have read the same version succeed', async () => {
-      let revision = 0;
+      let revision: Revision = 0;
       for (let round = 0; round < 10; round++) {
         const puts = Array.from({ length: 8 }, (_, writer) =>
           (writer % 2 ? registry : other).put('config', writer, revision),

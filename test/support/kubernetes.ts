@@ -109,9 +109,11 @@ export class TestKubernetes implements AsyncDisposable {
     process.once('exit', this.#kill);
   }
 
-  /** Resolves when the server answers. */
-  static async start(): Promise<TestKubernetes> {
-    const kubernetes = new TestKubernetes(await Etcd.start(), await freePort());
+  /** Resolves when the server answers. Each `resourceVersion` is above `revision`. */
+  static async start(revision?: bigint): Promise<TestKubernetes> {
+    const etcd = await Etcd.start();
+    if (revision !== undefined) await etcd.raiseRevision(revision);
+    const kubernetes = new TestKubernetes(etcd, await freePort());
     await kubernetes.#untilReady();
     return kubernetes;
   }

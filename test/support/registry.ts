@@ -3,7 +3,7 @@ import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
-import type { RecordKey, Registry, RegistryRecord } from '../../src/cluster/index.js';
+import type { RecordKey, Registry, RegistryRecord, Revision } from '../../src/cluster/index.js';
 
 const HOLDER = fileURLToPath(new URL('../../dist-test/test/programs/registry-holder.js', import.meta.url));
 
@@ -59,7 +59,7 @@ export class Holder implements AsyncDisposable {
 /** Records a watch's reports as `key=value` or `key gone`, and the latest record of each key. */
 export function follow(registry: Registry, prefix: string) {
   const told: string[] = [];
-  const revisions: number[] = [];
+  const revisions: Revision[] = [];
   registry.watch(prefix, (record: RegistryRecord) => {
     told.push(record.value === undefined ? `${record.key} gone` : `${record.key}=${JSON.stringify(record.value)}`);
     revisions.push(record.revision);

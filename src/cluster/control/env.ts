@@ -6,7 +6,7 @@ import { z } from 'zod';
 import type { NodeFigures } from '../health/vitals.js';
 import type { Quota } from '../quotas.js';
 import type { MemberRecord, TopologyView } from '../records.js';
-import type { Guard, RecordKey, RegistryRecord } from '../registry.js';
+import type { Guard, RecordKey, RegistryRecord, Revision } from '../registry.js';
 
 /** A worker's answer to a probe of its node. */
 export const ProbeAnswer = z.object({
@@ -29,7 +29,7 @@ export interface ControlLease {
     value: { readonly name: string; readonly incarnation?: string },
     done: (isHeld: boolean | undefined) => void,
   ): void;
-  heldRevision(key: RecordKey): number | undefined;
+  heldRevision(key: RecordKey): Revision | undefined;
   readonly validUntilMs: number;
   close(done: () => void): void;
 }
@@ -49,7 +49,7 @@ export interface ControlEnv {
    * As `Registry.put`. `done` gets undefined too when the registry did not answer, and may have made the change
    * nevertheless.
    */
-  put(request: RegistryRecord & { readonly guard?: Guard }, done: (revision: number | undefined) => void): void;
+  put(request: RegistryRecord & { readonly guard?: Guard }, done: (revision: Revision | undefined) => void): void;
   /** Calls `lost` at most once, and only for a lease that it has passed to `done`. */
   openLease(ttlMs: number, lost: () => void, done: (lease: ControlLease | undefined) => void): void;
   /** As `Registry.endLease`; undefined when the registry did not answer. */

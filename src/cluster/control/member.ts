@@ -16,7 +16,7 @@
 import { RF_MAX } from '../../ring/index.js';
 import { AUTO_DEMOTION, DEMOTION } from '../health/obstacles.js';
 import { type AliveRecord, aliveKey, type Vitals } from '../records.js';
-import type { RecordKey } from '../registry.js';
+import type { RecordKey, Revision } from '../registry.js';
 import { type ClusterReport, NO_REPORT } from '../worker/env.js';
 import { MEMBERS_MAX } from './capacity.js';
 import { isClockOff } from './clock.js';
@@ -105,7 +105,7 @@ export class Member {
   }
 
   /** The fencing token; undefined while this node does not coordinate. */
-  get coordinatorRevision(): number | undefined {
+  get coordinatorRevision(): Revision | undefined {
     return this.#lease?.heldRevision('coordinator');
   }
 

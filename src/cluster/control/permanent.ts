@@ -13,10 +13,10 @@ import { LossRecord } from '../losses.js';
 import { QuotaRecord } from '../quotas.js';
 import { ConfigRecord, LeadershipRecord, MemberRecord, RebalanceRecord, TopologyRecord } from '../records.js';
 import { RegionsRecord } from '../regions.js';
-import type { RecordKey, RegistryRecord } from '../registry.js';
+import type { RecordKey, RegistryRecord, Revision } from '../registry.js';
 
 export interface Revised<T> {
-  readonly revision: number;
+  readonly revision: Revision;
   readonly value: T;
 }
 
@@ -103,7 +103,7 @@ export class PermanentRecords {
     return false;
   }
 
-  #takeTopology(revision: number, value: TopologyRecord | undefined): boolean {
+  #takeTopology(revision: Revision, value: TopologyRecord | undefined): boolean {
     const known = this.topology.value;
     if (value === undefined) {
       this.events.unreadable();

@@ -17,6 +17,7 @@
 
 import { PROBE_MS_MIN } from '../health/timeouts.js';
 import { type AliveRecord, aliveKey, type MemberRecord } from '../records.js';
+import type { Revision } from '../registry.js';
 import type { ControlEnv } from './env.js';
 import type { Member } from './member.js';
 
@@ -47,7 +48,7 @@ interface Outage {
 
 interface Suspicion {
   /** The version of the suspect's alive record. */
-  readonly revision: number;
+  readonly revision: Revision;
   readonly raisedAtMs: number;
   /** The registry's watch has reported the suspicion, so the suspect can see it too. */
   isPublished: boolean;
@@ -56,7 +57,7 @@ interface Suspicion {
 export class Refusals {
   readonly #outages = new Map<string, Outage>();
   /** Revision of each alive record. */
-  readonly #revisions = new Map<string, number>();
+  readonly #revisions = new Map<string, Revision>();
 
   constructor(
     private readonly env: ControlEnv,
@@ -79,7 +80,7 @@ export class Refusals {
   }
 
   /** Takes a version of an alive record; revision 0: the record is gone. */
-  onAlive(name: string, revision: number): void {
+  onAlive(name: string, revision: Revision): void {
     this.#revisions.set(name, revision);
     const outage = this.#outages.get(name);
     if (outage?.suspicion !== undefined && outage.suspicion.revision !== revision) this.#withdraw(outage);

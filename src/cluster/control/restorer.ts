@@ -8,7 +8,7 @@
  *
  * The topology comes last, because a node that starts takes its presence as a sign that everything else is there.
  */
-import type { RecordKey } from '../registry.js';
+import type { RecordKey, Revision } from '../registry.js';
 import type { ControlEnv, Timer } from './env.js';
 import type { PermanentRecords } from './permanent.js';
 
@@ -81,7 +81,7 @@ export class Restorer {
     });
   }
 
-  #restore(key: RecordKey, revision: number): void {
+  #restore(key: RecordKey, revision: Revision): void {
     const value = this.known.revisedOf(key)?.value;
     this.#isAsking = true;
     this.env.put({ key, value, revision }, (published) => {

@@ -20,6 +20,7 @@ import {
   memberKey,
   RebalanceRecord,
   type Registry,
+  type Revision,
   type TopologyRecord,
 } from '../../cluster/index.js';
 import { until } from '../../system/until.js';
@@ -46,7 +47,7 @@ export interface Membership extends Admission {
   readonly previousSecrets: readonly string[];
   /** The cluster's replication factor when this node found it. */
   readonly rf: number;
-  readonly topology: { readonly revision: number; readonly value: TopologyRecord };
+  readonly topology: { readonly revision: Revision; readonly value: TopologyRecord };
   /** The node's memory was in use at this moment of its own clock (MemberRecord); 0: it never had one. */
   readonly memoryUsedAtMs: number;
   /** The memory that the registry knows the node by; empty: it never had one. */

@@ -14,6 +14,7 @@ import {
   type RecordKey,
   type Registry,
   type RegistryRecord,
+  type Revision,
 } from '../../cluster/index.js';
 import { ConfigError } from '../config/config.js';
 import type { Logger } from '../log/log.js';
@@ -45,7 +46,7 @@ export class FormattedRegistry implements Registry {
     return (await this.stored.list(prefix)).map((record) => this.#read(record));
   }
 
-  put(key: RecordKey, value: unknown, revision: number, guard?: Guard): Promise<number | undefined> {
+  put(key: RecordKey, value: unknown, revision: Revision, guard?: Guard): Promise<Revision | undefined> {
     return this.stored.put(key, withFormat(value), revision, guard);
   }
 

@@ -4,7 +4,7 @@
  * TTL, and sooner after a failure.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { isLeased, isSameMemory, type Lease, type RecordKey, untilBeat } from '../../cluster/index.js';
+import { isLeased, isSameMemory, type Lease, type RecordKey, type Revision, untilBeat } from '../../cluster/index.js';
 import { monotonicMs } from '../../system/clock.js';
 
 /** Attempts at holding a record. Each failure means that another process wrote it. */
@@ -16,7 +16,7 @@ const RETRY_MS = 200;
 
 export interface HeldVersion {
   /** 0: there is none. */
-  readonly revision: number;
+  readonly revision: Revision;
   /** The living lease that holds the record; undefined if none does. */
   readonly lease: string | undefined;
   readonly value?: unknown;
@@ -28,7 +28,7 @@ export abstract class RecordLease implements Lease {
   #state: 'kept' | 'lost' | 'closed' = 'kept';
   #timer: NodeJS.Timeout | undefined;
   #keeping: Promise<void> | undefined;
-  readonly #held = new Map<RecordKey, number>();
+  readonly #held = new Map<RecordKey, Revision>();
   #tellLost: () => void = () => {};
 
   protected constructor(
@@ -45,7 +45,7 @@ export abstract class RecordLease implements Lease {
 
   protected abstract read(key: RecordKey): Promise<HeldVersion>;
   /** Publishes the version after `revision`. Resolves to its revision, or to undefined when another one was first. */
-  protected abstract write(key: RecordKey, value: unknown, revision: number): Promise<number | undefined>;
+  protected abstract write(key: RecordKey, value: unknown, revision: Revision): Promise<Revision | undefined>;
   protected abstract end(lease: string): Promise<void>;
   /** Keeps the lease for another TTL. False: it has ended. An error leaves that open, and it is tried again. */
   protected abstract keep(): Promise<boolean>;
@@ -67,7 +67,7 @@ export abstract class RecordLease implements Lease {
     return this.#state === 'lost';
   }
 
-  heldRevision(key: RecordKey): number | undefined {
+  heldRevision(key: RecordKey): Revision | undefined {
     return this.#held.get(key);
   }
 

@@ -1,5 +1,11 @@
 /** Reads and changes records in any kind of registry. */
-import { type RecordKey, type Registry, type RegistryRecord, TopologyRecord } from '../../cluster/index.js';
+import {
+  type RecordKey,
+  type Registry,
+  type RegistryRecord,
+  type Revision,
+  TopologyRecord,
+} from '../../cluster/index.js';
 import { ConfigError } from '../config/config.js';
 
 export type RecordStore = Pick<Registry, 'get' | 'put' | 'location'>;
@@ -9,7 +15,7 @@ const PUT_ATTEMPTS_MAX = 20;
 /** @throws ConfigError when this version cannot read the registry's topology */
 export async function readTopology(
   registry: Registry,
-): Promise<{ readonly revision: number; readonly value: TopologyRecord }> {
+): Promise<{ readonly revision: Revision; readonly value: TopologyRecord }> {
   const record = await registry.get('topology');
   const { data: value } = TopologyRecord.safeParse(record?.value);
   if (value !== undefined) return { revision: record?.revision ?? 0, value };

@@ -6,6 +6,7 @@
  * although its owner lives, watches are late, or all data is lost: another registry, empty or with an old backup, takes
  * its place. A lease lapses one TTL after the last keep-alive that arrived, on the registry's clock.
  */
+import type { Revision } from '../../../src/cluster/index.js';
 import type { Random } from './random.js';
 import type { Event, Schedule } from './schedule.js';
 
@@ -94,7 +95,7 @@ export class RegistryModel {
 
   put(
     host: string,
-    request: { key: string; value: unknown; revision: number; guard?: { key: string; revision: number } },
+    request: { key: string; value: unknown; revision: Revision; guard?: { key: string; revision: Revision } },
     done: (outcome: PutOutcome) => void,
   ): void {
     const apply = (): PutOutcome => {
@@ -164,7 +165,7 @@ export class RegistryModel {
   /** Ends the lease that holds this version of a record. */
   endLease(
     host: string,
-    held: { key: string; revision: number },
+    held: { key: string; revision: Revision },
     done: (isEnded: boolean | 'unreachable') => void,
   ): void {
     const apply = (): boolean => {

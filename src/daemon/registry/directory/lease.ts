@@ -9,7 +9,7 @@
  * lease does.
  */
 import { z } from 'zod';
-import type { RecordKey } from '../../../cluster/index.js';
+import type { RecordKey, Revision } from '../../../cluster/index.js';
 import { monotonicMs } from '../../../system/clock.js';
 import { type HeldVersion, RecordLease } from '../record-lease.js';
 import { type LeaseFile, type LeaseFiles, newToken } from './lease-files.js';
@@ -47,7 +47,7 @@ export class DirectoryLease extends RecordLease {
     return { revision: newest?.revision ?? 0, lease: isAlive ? lease : undefined, value };
   }
 
-  protected write(key: RecordKey, value: unknown, revision: number): Promise<number | undefined> {
+  protected write(key: RecordKey, value: unknown, revision: Revision): Promise<Revision | undefined> {
     return this.records.publish(key, { lease: this.id, value }, revision, () => Promise.resolve(true));
   }
 

@@ -20,6 +20,7 @@ import {
   type RecordKey,
   type Registry,
   type RegistryRecord,
+  type Revision,
 } from '../../../cluster/index.js';
 import { Beat, monotonicMs } from '../../../system/clock.js';
 import { makeFolder } from '../../../system/files.js';
@@ -119,7 +120,7 @@ export class DirectoryRegistry implements Registry {
     return records.filter((record) => record !== undefined);
   }
 
-  async put(key: RecordKey, value: unknown, revision: number, guard?: Guard): Promise<number | undefined> {
+  async put(key: RecordKey, value: unknown, revision: Revision, guard?: Guard): Promise<Revision | undefined> {
     if (isLeased(key)) throw new RangeError(`${key} is leased: it is changed by Lease.hold()`);
     const isAllowed = async (): Promise<boolean> =>
       guard === undefined || ((await this.get(guard.key))?.revision ?? 0) === guard.revision;

@@ -15,7 +15,7 @@ import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { access, constants, link, mkdir, open, stat, unlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { RecordKey } from '../../../cluster/index.js';
+import type { RecordKey, Revision } from '../../../cluster/index.js';
 import { contentOf } from '../../../system/body.js';
 
 /** Versions to keep beside the first, so that a reader seldom finds a file removed between listing and opening it. */
@@ -88,7 +88,7 @@ export class VersionedFiles {
   async publish(
     key: RecordKey,
     value: unknown,
-    revision: number,
+    revision: Revision,
     isAllowed: () => Promise<boolean>,
   ): Promise<number | undefined> {
     const folder = this.#folderOf(key);

@@ -8,7 +8,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
-import type { LeaseState, RecordKey } from '../../../cluster/index.js';
+import type { LeaseState, RecordKey, Revision } from '../../../cluster/index.js';
 import { monotonicMs } from '../../../system/clock.js';
 import { type HeldVersion, KEEP_ALIVES_PER_TTL, RecordLease } from '../record-lease.js';
 import { EtcdError } from './gateway.js';
@@ -31,7 +31,7 @@ const TimeToLive = z.object({
 
 export class EtcdLease extends RecordLease {
   /** The last revision that this lease wrote of each record. */
-  readonly #written = new Map<RecordKey, number>();
+  readonly #written = new Map<RecordKey, Revision>();
 
   private constructor(
     private readonly records: EtcdRecords,
@@ -73,7 +73,7 @@ export class EtcdLease extends RecordLease {
     return (await this.records.get(key)) ?? { revision: 0, lease: undefined };
   }
 
-  protected async write(key: RecordKey, value: unknown, revision: number): Promise<number | undefined> {
+  protected async write(key: RecordKey, value: unknown, revision: Revision): Promise<Revision | undefined> {
     try {
       const written = await this.records.commit({ key, value, lease: this.id, expected: [{ key, revision }] });
       if (written !== undefined) this.#written.set(key, written);

@@ -3,18 +3,18 @@
  * whole etcd store. Every change is a transaction that compares mod_revision, which is 0 for a missing key.
  */
 import { z } from 'zod';
-import type { RecordKey, RegistryRecord } from '../../../cluster/index.js';
+import { type RecordKey, type RegistryRecord, type Revision, toRevision } from '../../../cluster/index.js';
 import { contentOf } from '../../../system/body.js';
 import { EtcdError, type EtcdGateway } from './gateway.js';
 
-/** A 64-bit number, a string in JSON, absent when it is 0. Revisions stay below 2 ** 53. */
-const Revision = z.coerce.number().default(0);
-const Header = z.object({ revision: Revision });
+/** A 64-bit number, a string in JSON, absent when it is 0. */
+const Int64 = z.coerce.bigint().transform(toRevision).default(0);
+const Header = z.object({ revision: Int64 });
 
 export const KeyValue = z.object({
   key: z.string(),
   value: z.string().default(''),
-  mod_revision: Revision,
+  mod_revision: Int64,
   /** The identifier as decimal text, because it has 63 bits. */
   lease: z.string().default('0'),
 });
@@ -29,7 +29,7 @@ export interface EtcdRecord extends RegistryRecord {
 
 export interface Snapshot {
   /** The revision of the whole store when it was read. */
-  readonly revision: number;
+  readonly revision: Revision;
   readonly records: readonly EtcdRecord[];
 }
 
@@ -38,7 +38,7 @@ export interface Change {
   readonly value: unknown;
   readonly lease?: string;
   /** The change is made only if these records have these revisions. */
-  readonly expected: readonly { readonly key: RecordKey; readonly revision: number }[];
+  readonly expected: readonly { readonly key: RecordKey; readonly revision: Revision }[];
 }
 
 export class EtcdRecords {
@@ -67,12 +67,12 @@ export class EtcdRecords {
   }
 
   /** The revision of the whole store. The answer has the same size however many records there are. */
-  async revision(prefix: string): Promise<number> {
+  async revision(prefix: string): Promise<Revision> {
     return (await this.#range({ ...this.rangeOf(prefix), count_only: true })).revision;
   }
 
   /** Resolves to the revision of the change, or to undefined when a record was not as expected. @throws EtcdError */
-  async commit({ key, value, lease = '0', expected }: Change): Promise<number | undefined> {
+  async commit({ key, value, lease = '0', expected }: Change): Promise<Revision | undefined> {
     const compare = expected.map((record) => ({
       key: this.#encode(record.key),
       target: 'MOD',

@@ -11,6 +11,7 @@ import {
   type RecordKey,
   type Registry,
   type RegistryRecord,
+  type Revision,
 } from '../../../cluster/index.js';
 import { maskPasswords } from '../../config/registry-location.js';
 import type { RegistryListener } from '../known.js';
@@ -41,7 +42,7 @@ export class EtcdRegistry implements Registry {
     return (await this.#records.list(prefix)).records.map(recordOf);
   }
 
-  async put(key: RecordKey, value: unknown, revision: number, guard?: Guard): Promise<number | undefined> {
+  async put(key: RecordKey, value: unknown, revision: Revision, guard?: Guard): Promise<Revision | undefined> {
     if (isLeased(key)) throw new RangeError(`${key} is leased: it is changed by Lease.hold()`);
     return this.#records.commit({ key, value, expected: [{ key, revision }, ...(guard ? [guard] : [])] });
   }

@@ -9,8 +9,10 @@
  * changes up to its revision, so older ones from the stream are ignored. If a reading finds changes that the stream did
  * not tell, the stream is replaced.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
+import { type Revision, revisionAfter } from '../../../cluster/index.js';
 import { backoffMs, withJitter } from '../../../protocol/index.js';
 import { monotonicMs } from '../../../system/clock.js';
 import { KnownRecords, type RegistryListener } from '../known.js';
@@ -34,9 +36,9 @@ const WatchMessage = z.object({
 export class EtcdWatch {
   readonly #known: KnownRecords;
   /** The revision of the store at the last reading. */
-  #revision = 0;
+  #revision: Revision = 0;
   /** The listener has all changes up to this revision, from a reading, the stream or a check. */
-  #toldRevision = 0;
+  #toldRevision: Revision = 0;
   #isReading = false;
   /** Events that came during the present reading, which lasts some seconds at most. */
   #early: Event[] = [];
@@ -64,7 +66,7 @@ export class EtcdWatch {
       const beganMs = monotonicMs();
       try {
         await this.#readAll();
-        await this.#follow(this.#revision + 1);
+        await this.#follow(revisionAfter(this.#revision));
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
       }
@@ -90,7 +92,7 @@ export class EtcdWatch {
   }
 
   /** Resolves when the stream is over. */
-  async #follow(revision: number): Promise<void> {
+  async #follow(revision: Revision): Promise<void> {
     const stream = this.records.gateway.stream({
       path: '/v3/watch',
       body: { create_request: { ...this.records.rangeOf(this.prefix), start_revision: String(revision) } },
@@ -113,7 +115,7 @@ export class EtcdWatch {
     if (this.#isReading) this.#early.push(event);
     if (this.#isReading || event.kv.mod_revision <= this.#revision) return;
     const { key, revision, value } = this.records.decode(event.kv);
-    this.#toldRevision = Math.max(this.#toldRevision, revision);
+    if (revision > this.#toldRevision) this.#toldRevision = revision;
     this.#known.take(event.type === 'DELETE' ? { key, revision: 0, value: undefined } : { key, revision, value });
   }
 

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import type { Guard, RecordKey } from '../../../cluster/index.js';
+import type { Guard, RecordKey, Revision } from '../../../cluster/index.js';
 import { monotonicMs } from '../../../system/clock.js';
 import { type HeldVersion, KEEP_ALIVES_PER_TTL, RecordLease } from '../record-lease.js';
 import { type ApiObject, CLUSTER_LABEL, KubernetesError } from './api.js';
@@ -25,9 +25,9 @@ export class KubernetesLease extends RecordLease {
   #metadata: ApiObject['metadata'];
   #renewedAtMs = 0;
   /** The last revision that this lease wrote of each record. */
-  readonly #written = new Map<RecordKey, number>();
+  readonly #written = new Map<RecordKey, Revision>();
   /** The fencing token for which the topology was stamped. */
-  #stampedFor: number | undefined;
+  #stampedFor: Revision | undefined;
 
   private constructor(
     private readonly records: KubernetesRecords,
@@ -87,7 +87,7 @@ export class KubernetesLease extends RecordLease {
     return found.lease === this.id || (await this.records.isHeld(found)) ? found : { ...found, lease: undefined };
   }
 
-  protected async write(key: RecordKey, value: unknown, revision: number): Promise<number | undefined> {
+  protected async write(key: RecordKey, value: unknown, revision: Revision): Promise<Revision | undefined> {
     // A lease that has ended must not take a record from its successor.
     if (!this.hasWritten({ key, revision }) && !(await this.#exists())) {
       this.lose();

@@ -11,7 +11,7 @@
  * what the topology says, or raise a counter.
  */
 import { createHash } from 'node:crypto';
-import { isLeased, type RecordKey, type RegistryRecord } from '../../../cluster/index.js';
+import { isLeased, type RecordKey, type RegistryRecord, type Revision, toRevision } from '../../../cluster/index.js';
 import { contentOf } from '../../../system/body.js';
 import { isDnsLabel } from '../../config/registry-location.js';
 import { type ApiObject, CLUSTER_LABEL, type KubernetesApi, KubernetesError } from './api.js';
@@ -36,7 +36,7 @@ export interface StoredRecord extends RegistryRecord {
 export interface Change {
   readonly key: RecordKey;
   readonly value: unknown;
-  readonly revision: number;
+  readonly revision: Revision;
   readonly lease?: string;
   /** Checks the guard. */
   readonly isAllowed?: (() => Promise<boolean>) | undefined;
@@ -93,7 +93,7 @@ export class KubernetesRecords {
   }
 
   /** Resolves to the new revision, or to undefined when a record was not as expected. @throws KubernetesError */
-  async commit(change: Change): Promise<number | undefined> {
+  async commit(change: Change): Promise<Revision | undefined> {
     const { key, revision, isAllowed } = change;
     let version = String(revision);
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -165,10 +165,10 @@ function stamped(found: ApiObject): Pick<ApiObject, 'metadata' | 'data'> {
   return { metadata: { ...metadata, annotations: { ...metadata.annotations, ...stamp } }, data };
 }
 
-function revisionOf({ metadata: { name, annotations, resourceVersion } }: ApiObject): number {
-  const revision = Number(annotations[REVISION] ?? resourceVersion);
-  if (Number.isSafeInteger(revision) && revision > 0) return revision;
-  throw new KubernetesError(`the ConfigMap ${name} has no resourceVersion or ${REVISION} from 1 to 2^53`, 422);
+function revisionOf({ metadata: { name, annotations, resourceVersion } }: ApiObject): Revision {
+  const text = annotations[REVISION] ?? resourceVersion;
+  if (/^0*[1-9]\d*$/.test(text)) return toRevision(BigInt(text));
+  throw new KubernetesError(`the ConfigMap ${name} has no positive integer as resourceVersion or ${REVISION}`, 422);
 }
 
 export const recordOf = ({ key, revision, value }: RegistryRecord): RegistryRecord => ({ key, revision, value });

@@ -11,6 +11,7 @@ import {
   type RecordKey,
   type Registry,
   type RegistryRecord,
+  type Revision,
 } from '../../../cluster/index.js';
 import type { Logger } from '../../log/log.js';
 import type { RegistryListener } from '../known.js';
@@ -49,7 +50,7 @@ export class KubernetesRegistry implements Registry {
     return (await this.#records.list(prefix)).map(recordOf);
   }
 
-  async put(key: RecordKey, value: unknown, revision: number, guard?: Guard): Promise<number | undefined> {
+  async put(key: RecordKey, value: unknown, revision: Revision, guard?: Guard): Promise<Revision | undefined> {
     if (isLeased(key)) throw new RangeError(`${key} is leased: it is changed by Lease.hold()`);
     return this.#records.commit({ key, value, revision, isAllowed: guard && (() => this.#holds(guard)) });
   }

@@ -1,5 +1,11 @@
 /** A registry whose changes stay in memory, so that a dry run can take the same steps as a real one. */
-import type { RecordKey, Registry, RegistryRecord } from '../../../cluster/index.js';
+import {
+  type RecordKey,
+  type Registry,
+  type RegistryRecord,
+  type Revision,
+  revisionAfter,
+} from '../../../cluster/index.js';
 import { MovedError } from '../moved.js';
 
 /** What migrations need of a registry. */
@@ -28,8 +34,8 @@ export class DraftRecords implements Records {
     return [...stored.filter(({ key }) => !this.#changed.has(key)), ...changed];
   }
 
-  async put(key: RecordKey, value: unknown, revision: number): Promise<number> {
-    this.#changed.set(key, { key, value, revision: revision + 1 });
-    return revision + 1;
+  async put(key: RecordKey, value: unknown, revision: Revision): Promise<Revision> {
+    this.#changed.set(key, { key, value, revision: revisionAfter(revision) });
+    return revisionAfter(revision);
   }
 }

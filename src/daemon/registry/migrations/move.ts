@@ -23,6 +23,7 @@ import {
   type RecordKey,
   RegionsRecord,
   type RegistryRecord,
+  type Revision,
   TopologyRecord,
 } from '../../../cluster/index.js';
 import { ConfigError } from '../../config/config.js';
@@ -53,7 +54,7 @@ export interface MovedCluster {
 }
 
 interface Found<T> {
-  readonly revision: number;
+  readonly revision: Revision;
   /** Undefined: the record is missing, or has no known form. */
   readonly value: T | undefined;
   readonly move?: Move;
@@ -177,8 +178,8 @@ async function recordsToCopy(source: Records, target: Records): Promise<Map<Reco
 }
 
 /** Each write is based on a version that was read while the target was marked, so it overwrites no node's. */
-async function copy(records: readonly (readonly [RecordKey, unknown])[], target: Records, reserved: number) {
-  const revisions = new Map<RecordKey, number>();
+async function copy(records: readonly (readonly [RecordKey, unknown])[], target: Records, reserved: Revision) {
+  const revisions = new Map<RecordKey, Revision>();
   for (const [key] of records) revisions.set(key, (await unmarked(target, key))?.record.revision ?? 0);
   if ((await unmarked(target, 'config'))?.record.revision !== reserved) throw changed(target, 'config');
   for (const [key, value] of records) await write(target, key, value, revisions.get(key) ?? 0);
@@ -217,7 +218,7 @@ async function unmarked(
   }
 }
 
-async function write(registry: Records, key: RecordKey, value: unknown, revision: number): Promise<number> {
+async function write(registry: Records, key: RecordKey, value: unknown, revision: Revision): Promise<Revision> {
   const written = await registry.put(key, value, revision);
   if (written === undefined) throw changed(registry, key);
   return written;
