@@ -75,7 +75,7 @@ export class LeaseFiles {
     await file.writeFile(`${JSON.stringify({ ttlMs, place: this.#place })}\n`);
     await file.utimes(0, 0);
     await rename(staged, join(this.folder, token));
-    return { file, inode: (await file.stat()).ino, releaseLock };
+    return { file, inode: (await file.stat({ bigint: true })).ino, releaseLock };
   }
 
   /** Looks at a lease that may have begun or ended. Errors are ignored, because the next look() covers it too. */
@@ -102,7 +102,7 @@ export class LeaseFiles {
 
   /** Whether the lease's name still leads to this file: it may have been removed, or moved with the whole folder. */
   isNamed(token: string, { inode }: LeaseFile): boolean {
-    return statSync(join(this.folder, token), { throwIfNoEntry: false })?.ino === inode;
+    return statSync(join(this.folder, token), { bigint: true, throwIfNoEntry: false })?.ino === inode;
   }
 
   async end(token: string): Promise<void> {
@@ -141,7 +141,7 @@ export class LeaseFiles {
 export interface LeaseFile {
   /** Kept open, so that no other file gets its inode. */
   readonly file: Awaited<ReturnType<typeof open>>;
-  readonly inode: number;
+  readonly inode: bigint;
   readonly releaseLock: () => void;
 }
 

@@ -239,8 +239,8 @@ export class DirectoryRegistry implements Registry {
 /** Undefined if the folder cannot be read. */
 function identityOf(folder: string): string | undefined {
   try {
-    const { ino, birthtimeMs } = statSync(folder);
-    return `${ino} ${birthtimeMs}`;
+    const { ino, birthtimeNs } = statSync(folder, { bigint: true });
+    return `${ino} ${birthtimeNs}`;
   } catch {
     return undefined;
   }

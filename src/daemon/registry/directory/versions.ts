@@ -66,8 +66,8 @@ export class VersionedFiles {
       if (revision === undefined) return undefined;
       const path = this.#fileOf(key, revision);
       try {
-        const { ino, mtimeMs } = statSync(path);
-        const file = `${revision} ${ino} ${mtimeMs}`;
+        const { ino, mtimeNs } = statSync(path, { bigint: true });
+        const file = `${revision} ${ino} ${mtimeNs}`;
         const known = this.#read.get(key);
         if (known?.file === file) return known.version;
         // Synchronous like the calls above: readFile() takes four trips through the thread pool for a cached file.
