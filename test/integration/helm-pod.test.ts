@@ -169,6 +169,21 @@ describe.skipIf(!hasKubernetes)('the pods of an installed release', { tags: ['sl
     await expect.poll(() => app.get('greeting').catch(String), SOON).toBe('hello');
   });
 
+  it('serve an app that has only a password', LONG, async () => {
+    const { namespace, folder, start } = install('password');
+    const users = join(folder, 'users.json');
+    writeUsers(users, { app: userWith('word', { roles: ['read', 'write'], prefixes: [''] }) });
+    const patch = JSON.stringify({ data: { 'users.json': readFileSync(users, 'base64') } });
+    namespace.kubectl('patch', 'secret', 'cache-identity', '--patch', patch);
+    const values = set('settings.users=/identity/users.json,settings.tlsClientAuth=false');
+    expect(namespace.helm('upgrade', 'cache', CHART, '--reuse-values', ...values)).toContain('Apps need a password');
+    const { HENGE_SEEDS, HENGE_TLS_CA = '' } = (await start(0)).variables;
+    const write = (HENGE_URL: string) =>
+      henge(['set', 'key', 'value', '--deadline=10s'], { HENGE_URL, HENGE_TLS_CA, HENGE_TLS_NAME: 'henge' });
+    expect(await write(`henges://app:word@${HENGE_SEEDS}`)).toMatchObject({ status: 0 });
+    expect(await write(`henges://${HENGE_SEEDS}`)).toMatchObject({ status: 1 });
+  });
+
   it('follow the declared quotas without a restart, and keep the others', LONG, async () => {
     const { namespace, start } = install('quotas', 'quotas[0].prefix=shop:', 'quotas[0].min=30%');
     const pod = await start(0);
