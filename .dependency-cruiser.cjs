@@ -108,10 +108,12 @@ module.exports = {
       comment: "An adapter uses what an app can: the client's public API and Node's own modules, and no package.",
       severity: 'error',
       from: { path: '^src/adapters/' },
-      // The four single files know nothing of the client.
+      // The four single files know nothing of the client. system/environment.ts makes its public options.
       to: {
-        pathNot:
+        pathNot: [
+          '^src/system/environment\\.ts$',
           '^src/(adapters/|next-journal/|index\\.ts$|(client/base/(linked-map|real-time)|protocol/(backoff|failure))\\.ts$)',
+        ],
         dependencyTypesNot: ['core'],
       },
     },

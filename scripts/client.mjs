@@ -23,7 +23,7 @@ const PARTS = {
 const ADAPTERS = await adaptersOf(Object.keys(PARTS));
 const TARGET = join(ROOT, 'dist-client');
 /** The client's code, and everything else that decides how the bundle looks. */
-const FOLDERS = ['src/adapters', 'src/client', 'src/next-journal', 'src/protocol', 'src/ring'];
+const FOLDERS = ['src/adapters', 'src/client', 'src/next-journal', 'src/protocol', 'src/ring', 'src/system'];
 const SCRIPTS = ['scripts/client.mjs', 'scripts/adapters.mjs'];
 const FILES = ['src/index.ts', ...SCRIPTS, 'tsconfig.json', 'package.json', 'package-lock.json'];
 

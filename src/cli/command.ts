@@ -5,12 +5,14 @@
  * Exit status: 0 done, 1 failed, 2 wrong usage. A command ends well by returning, badly by throwing a Failure (its
  * sentence goes to standard error), and quietly with status 1 by throwing `NOTHING`.
  */
+import { existsSync } from 'node:fs';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { FORWARD_MODES, type ForwardMode } from '../client/connection/forward-mode.js';
 import { locationOf } from '../client/connection/seeds.js';
 import { printableOutput } from '../formats/printable.js';
 import { parseSize, parseDuration as parseTime, sizeAdvice, ungrouped } from '../formats/units.js';
 import { RF_MAX } from '../ring/index.js';
+import { readVariables, VARIABLES, type Variables, variableValue } from '../system/environment.js';
 
 /** The command could not do what was asked. The message is one sentence for a person. */
 export class Failure extends Error {}
@@ -78,9 +80,18 @@ export interface ClusterOptions extends OutputOptions {
   readonly tlsKey?: string;
   readonly tlsName?: string;
   readonly user?: string;
-  /** From a URL. */
+  /** From a URL, or from the cluster's secret. */
   readonly password?: string;
+  /** The configuration file of this machine's node. */
+  readonly config?: string;
+  /** Any certificate of the cluster's authority will do, as between nodes. */
+  readonly isAnyNameTrusted?: boolean;
+  /** What is wrong with a configuration file that the command has found by itself. */
+  readonly whyNotLocal?: string;
 }
+
+/** Where install.sh and the systemd unit have a node's configuration. */
+const INSTALLED_CONFIG = '/etc/henge/henge.yaml';
 
 /** The default of --deadline for commands that must hear from a slow node, which may be their only seed. */
 export const SLOW_NODE_DEADLINE = '5s';
@@ -98,6 +109,7 @@ export function clusterCommand(
       orVariable(new Option('-s, --seeds <host:port,...>', 'nodes to ask for the topology').default('127.0.0.1:7411')),
     )
     .addOption(orVariable(new Option('--url <url>', 'henge://user:password@host:port,... or henges://... for TLS')))
+    .option('--config <file>', `connect like the node with this file (default: HENGE_CONFIG or ${INSTALLED_CONFIG})`)
     .addOption(orVariable(new Option('--address-map <node=host:port,...>', 'where nodes are reached from here')))
     .addOption(orVariable(forward.choices(FORWARD_MODES).default('auto')))
     .addOption(orVariable(new Option('--user <name>', 'user name; the password is read from HENGE_PASSWORD')))
@@ -107,9 +119,37 @@ export function clusterCommand(
     .addOption(orVariable(new Option('--tls-key <file>', 'private key of --tls-cert')))
     .addOption(orVariable(new Option('--tls-name <name>', "name in all nodes' certificates, if it is not the address")))
     .addOption(valueOption('--deadline <duration>', 'longest time that one request may take', parseDuration, deadline))
-    .hook('preAction', resolveLocation)
+    .hook('preAction', resolveConnection)
     .action(run);
   examples(command, lines);
+}
+
+/** Flags win over variables, and those over the configuration of this machine's node. */
+async function resolveConnection(command: Command): Promise<void> {
+  for (const [name, value] of Object.entries(readVariables())) {
+    if (command.getOptionValueSource(name) === 'env') command.setOptionValueWithSource(name, value, 'env');
+  }
+  const options = command.opts<ClusterOptions>();
+  const sources = ['url', 'seeds'].map((name) => command.getOptionValueSource(name));
+  const isNamed = options.config !== undefined;
+  // `henge doctor` examines the file, also beside seeds, and reports its faults as findings.
+  const isBinding = isNamed && command.name() !== 'doctor';
+  if (isBinding && options.config === '') throw new UsageError('--config must not be empty.');
+  if (isBinding && sources.includes('cli')) throw new UsageError('Give only one of --config, --url and --seeds.');
+  if (!isBinding && (sources.includes('cli') || sources.includes('env'))) return resolveLocation(command);
+
+  const file = options.config ?? variableValue(process.env.HENGE_CONFIG) ?? [INSTALLED_CONFIG].find(existsSync);
+  if (file === undefined) return;
+  const { accessBy } = await import('./local-node.js');
+  try {
+    const access = { ...(await accessBy(file, options, isNamed)), config: file };
+    for (const [name, value] of Object.entries(access)) command.setOptionValue(name, value);
+  } catch (error) {
+    const why = (error as Error).message.replace(/EACCES.*/, '$&; run the command as root');
+    if (isBinding) throw new UsageError(why);
+    // The default address may work all the same.
+    command.setOptionValue('whyNotLocal', why);
+  }
 }
 
 /** Turns a URL, given as --url or as --seeds, into the options for seeds, user, TLS and forwarding. */
@@ -139,8 +179,9 @@ export function usageOf<T>(parse: () => T): T {
 
 /** Lets an environment variable set the option: HENGE_TLS_CA for --tls-ca. An empty variable counts as unset. */
 function orVariable(option: Option): Option {
-  const name = `HENGE_${option.name().replaceAll('-', '_').toUpperCase()}`;
-  return process.env[name] === '' ? option : option.env(name);
+  const name = option.attributeName() as keyof Variables;
+  const isEmpty = VARIABLES[name] in process.env && readVariables()[name] === undefined;
+  return isEmpty ? option : option.env(VARIABLES[name]);
 }
 
 /** An option whose value is parsed. `preset` is its default, written as a user would write it. */

@@ -4,7 +4,7 @@
  * It checks this machine with the settings that `henge serve` would use, and then the cluster. To add a check, add a
  * function that returns findings to MACHINE or CLUSTER.
  */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { styleText } from 'node:util';
 import type { Command } from 'commander';
 import type { Henge } from '../client/index.js';
@@ -13,7 +13,6 @@ import {
   Certificates,
   type Config,
   ConfigError,
-  loadConfig,
   memoryRoom,
   NoGatewayError,
   openRegistry,
@@ -32,6 +31,7 @@ import {
   printResult,
   SLOW_NODE_DEADLINE,
 } from './command.js';
+import { nodeConfig } from './local-node.js';
 import { tellCluster } from './operator.js';
 import { progressLine } from './progress.js';
 import { examineRefusals } from './refused-commands.js';
@@ -51,7 +51,6 @@ interface Finding {
 const COLOURS: Readonly<Record<Finding['level'], Colour>> = { ok: 'green', warning: 'yellow', problem: 'red' };
 
 interface Options extends ClusterOptions {
-  readonly config?: string;
   readonly machineOnly?: boolean;
 }
 
@@ -60,15 +59,12 @@ const expected = (isSo: boolean, text: string, remedy: string): Finding =>
   isSo ? { level: 'ok', text } : { level: 'warning', text, remedy };
 
 export function define(command: Command): void {
-  command
-    .option('--config <file>', 'configuration file of the node on this machine, as for henge serve')
-    .option('--machine-only', 'do not check the cluster, as before its first start')
-    .addOption(jsonOption());
+  command.option('--machine-only', 'do not check the cluster, as before its first start').addOption(jsonOption());
   clusterCommand(
     command,
     doctor,
     [
-      'henge doctor --config /etc/henge/henge.yaml',
+      "henge doctor # as root on a node's machine",
       'henge doctor --config /etc/henge/henge.yaml --machine-only',
       'henge doctor --seeds 10.0.0.1:7411',
     ],
@@ -78,6 +74,9 @@ export function define(command: Command): void {
 
 async function doctor(options: Options): Promise<void> {
   const findings = await examineMachine(options.config);
+  if (options.whyNotLocal !== undefined && options.config === undefined) {
+    findings.unshift({ level: 'warning', text: "this machine's node is not checked", remedy: options.whyNotLocal });
+  }
   if (!options.machineOnly) findings.push(...(await examineCluster(options)));
   const lines = findings.map(({ level, text, details = [], remedy }) => {
     const below = [...details.map((line) => `  ${line}`), ...(remedy === undefined ? [] : [remedy])];
@@ -121,9 +120,14 @@ const MACHINE: readonly ((config: Config) => Finding | Finding[] | Promise<Findi
       return { level: 'warning', text: `the certificates' dates are unknown: ${(error as Error).message}` };
     }
   },
+  function files({ secretFile, users, quotaFile, tlsCa, tlsCert, tlsKey }) {
+    const missing = [secretFile, users, quotaFile, tlsCa, tlsCert, tlsKey].filter((file) => file && !existsSync(file));
+    const remedy = 'Copy it to this machine, or correct the setting.';
+    return missing.map((file) => ({ level: 'warning', text: `the settings name ${file}, which is missing`, remedy }));
+  },
   async function registry(config) {
     const location = parseRegistryLocation(config.registry);
-    if (location.kind === 'directory' && !existsSync(location.path)) {
+    if (location.kind === 'directory' && isUnmade(location.path)) {
       return { level: 'ok', text: `there is no registry yet: a node started here would make ${location.path}` };
     }
     try {
@@ -143,6 +147,12 @@ const MACHINE: readonly ((config: Config) => Finding | Finding[] | Promise<Findi
     }
   },
 ];
+
+/** Opening an empty folder fills it, and what root makes there would be closed to the folder's owner. */
+function isUnmade(folder: string): boolean {
+  if (!existsSync(folder)) return true;
+  return process.getuid?.() === 0 && statSync(folder).uid !== 0 && !existsSync(`${folder}/.nodes`);
+}
 
 /** @throws Error if the registry cannot be read */
 async function examineRegistry(registry: Registry): Promise<Finding[]> {
@@ -164,10 +174,7 @@ function expiryFindings(own: Certificates | undefined, registryUntilMs: number |
 
 async function examineMachine(file: string | undefined): Promise<Finding[]> {
   try {
-    // Without a certificate this variable is meant for commands: a node would need both.
-    const { HENGE_TLS_CA, ...others } = process.env;
-    const environment = process.env.HENGE_TLS_CERT === undefined ? others : process.env;
-    const { config } = loadConfig({ flags: { config: file }, environment });
+    const config = nodeConfig(file);
     return (await Promise.all(MACHINE.map((check) => check(config)))).flat();
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;

@@ -5,8 +5,9 @@
  */
 
 import type { ConnectOptions, Henge, HengeError } from '../client/index.js';
+import { harmless } from '../formats/json.js';
 import { reasonOf } from '../protocol/failure.js';
-import { readText } from '../system/text-files.js';
+import { addressMapOf, readPem, readVariables, tlsOf } from '../system/environment.js';
 import { type ClusterOptions, Failure, UsageError } from './command.js';
 
 /** Runs `work` with a client, closes the client, and returns the result of `work`. Throws Failure or UsageError. */
@@ -20,9 +21,9 @@ export async function withCluster<T>(
   try {
     cluster = await Henge.connect({
       seeds: options.seeds,
-      addressMap: addressMapOf(options),
+      addressMap: addressMapOf(options.addressMap, '--address-map'),
       forward: options.forward,
-      tls: tlsOf(options),
+      tls: securityOf(options),
       ...credentialsOf(options),
       name: 'henge-cli',
       connectDeadlineMs: options.deadline,
@@ -33,6 +34,9 @@ export async function withCluster<T>(
     return await work(cluster);
   } catch (error) {
     if (!(error instanceof HengeError)) throw error;
+    if (cluster === undefined && options.whyNotLocal !== undefined) {
+      process.stderr.write(harmless(`Note: this machine's node cannot be used: ${options.whyNotLocal}\n`));
+    }
     throw cluster !== undefined && isAboutMember(error) ? new Failure(withStatus(error)) : explained(error, options);
   } finally {
     await cluster?.close();
@@ -45,38 +49,28 @@ function noteForwarding(nodeName: string, seed: string): void {
 
 /** The password has no flag of its own, because everybody on the machine can read command lines. */
 function credentialsOf({ user, password: inUrl }: ClusterOptions): Pick<ConnectOptions, 'user' | 'password'> {
-  const password = inUrl ?? process.env.HENGE_PASSWORD;
+  const password = inUrl ?? readVariables().password;
   if (user === undefined && inUrl !== undefined) throw new UsageError('The URL has a password, but no user.');
   if (user === undefined) return {};
   if (password === undefined) throw new UsageError(`Put the password of ${user} into the variable HENGE_PASSWORD.`);
   return { user, password };
 }
 
-function addressMapOf({ addressMap = '' }: ClusterOptions): Map<string, string> {
-  const entries = addressMap.split(',').filter((entry) => entry.trim() !== '');
-  return new Map(
-    entries.map((entry) => {
-      const [from, to, ...more] = entry.split('=').map((part) => part.trim());
-      if (from && to && more.length === 0) return [from, to];
-      throw new UsageError(`--address-map takes entries like a=127.0.0.1:9001, not '${entry}'.`);
-    }),
-  );
+function securityOf(options: ClusterOptions): ConnectOptions['tls'] {
+  const read = reading(() => tlsOf(options));
+  if (read === undefined) return options.tls;
+  return options.isAnyNameTrusted ? () => ({ ...read(), checkServerIdentity: () => undefined }) : read;
 }
 
-function tlsOf({ tls, tlsCa, tlsCert, tlsKey, tlsName }: ClusterOptions): ConnectOptions['tls'] {
-  if ([tlsCa, tlsCert, tlsKey, tlsName].every((each) => each === undefined)) return tls;
-  const read = (path: string | undefined) => (path === undefined ? undefined : contentOf(path));
-  return { ca: read(tlsCa), cert: read(tlsCert), key: read(tlsKey), servername: tlsName };
-}
+export const contentOf = (path: string): string => reading(() => readPem(path));
 
-export function contentOf(path: string): string {
+/** These messages begin with a path, which `sentence` would change. */
+function reading<T>(read: () => T): T {
   try {
-    const content = readText(path);
-    if (content.includes('-----BEGIN ')) return content;
+    return read();
   } catch (error) {
-    throw new UsageError(`${path} cannot be read: ${(error as Error).message}`);
+    throw new UsageError(`${(error as Error).message}.`);
   }
-  throw new UsageError(`${path} is not a PEM file.`);
 }
 
 /** Once a node has answered, these errors mean that the node which the command needs does not. */

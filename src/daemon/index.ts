@@ -1,5 +1,6 @@
 /** The daemon's public face: what the command line may use. */
 
+export { ownCredentials } from './auth/authenticator.js';
 export { Certificates } from './auth/certificates.js';
 export { REGION_ROLE, USER_ROLES } from './auth/roles.js';
 export { freshSecret, type Secrets, secretsIn, secretsInFile, secretsText } from './auth/secret.js';
@@ -14,7 +15,16 @@ export {
   withNextPassword,
   writeUsers,
 } from './auth/users-file.js';
-export { type Config, ConfigError, describeConfig, flagOf, loadConfig, OPTIONS, WORKERS_MAX } from './config/config.js';
+export {
+  type Config,
+  ConfigError,
+  describeConfig,
+  flagOf,
+  inputsNamedIn,
+  loadConfig,
+  OPTIONS,
+  WORKERS_MAX,
+} from './config/config.js';
 export { hasLua, LUA_PACKAGES } from './config/lua.js';
 export { memoryRoom } from './config/machine.js';
 export { ARENA_BYTES_MIN } from './config/memory-advice.js';
@@ -29,4 +39,5 @@ export { NoGatewayError } from './registry/etcd/gateway.js';
 export { openRegistry } from './registry/index.js';
 export { DraftRecords, type Records } from './registry/migrations/dry-run.js';
 export { type MovedCluster, moveCluster } from './registry/migrations/move.js';
+export { membersIn } from './registry/migrations/stopped.js';
 export { changeRecord, counterAfter } from './registry/records.js';

@@ -76,6 +76,18 @@ test('later runs add machines, and keep secrets, certificates and edited files',
   expect(place.read('c/node.crt')).toBe(before['c/node.crt']);
 });
 
+test('a file that an edited configuration names is reported unless it will be installed', async () => {
+  using place = workplace();
+  await place.init(...THREE, 'd=10.0.0.4', 'e=10.0.0.5');
+  const paths = { a: '$CONFIG_DIR/q', b: '/etc/henge/q', c: '$CONFIG_DIR/none', d: '$CONFIG_DIR/../a/q', e: 'q' };
+  for (const [name, path] of Object.entries(paths)) {
+    appendFileSync(join(place.dir, name, 'henge.yaml'), `quotaFile: ${path}\n`);
+    writeFileSync(join(place.dir, name, 'q'), 'quotas: []');
+  }
+  const { warnings } = await place.init();
+  expect(warnings.flatMap((text) => /(\w)\/henge.yaml names/.exec(text)?.[1] ?? [])).toEqual(['c', 'd', 'e']);
+});
+
 test('a refused run writes nothing, and a lost secret or key is not replaced', async () => {
   using place = workplace();
   const other = join(place.path, 'other');

@@ -14,6 +14,7 @@ import {
   HengeError,
   type Keyspace,
 } from '../../index.js';
+import { withVariables } from '../../system/environment.js';
 import { Warnings } from './warnings.js';
 
 export type { ClientOrUrl, ClientSource };
@@ -139,9 +140,7 @@ export class Connection {
     if (typeof source === 'function') return source();
     if (isClient(source) || isPromise(source)) return source;
     const options = typeof source === 'string' ? { seeds: source } : source;
-    const isLocated = options.url !== undefined || options.seeds !== undefined;
-    const seeds = process.env.HENGE_URL || process.env.HENGE_SEEDS || undefined;
-    this.#own = new Henge({ ...this.#defaults, ...options, ...(isLocated ? {} : { seeds }) });
+    this.#own = new Henge(withVariables({ ...this.#defaults, ...options }));
     return this.#own;
   }
 }

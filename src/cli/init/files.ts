@@ -32,7 +32,7 @@ export function deriveVariables(folder: Folder, layout: Layout, passwords: Passw
   const pathOf = (name: string): string => resolve(folder.pathOf(name));
   for (const user of Object.keys(ROLES)) {
     const variables = { HENGE_URL: urlOf(layout, user, passwords), HENGE_TLS_CA: pathOf('ca.crt') };
-    // An adapter takes the URL from the environment, and only Node.js itself takes an authority from there.
+    // `new Henge(url)` reads no variable, but Node.js itself takes an authority from this one.
     const forApps = user === 'app' && { NODE_EXTRA_CA_CERTS: pathOf('ca.crt') };
     folder.derive(`${user}.env`, exported({ ...variables, ...forApps }), Mode.PRIVATE);
   }

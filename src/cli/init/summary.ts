@@ -1,7 +1,8 @@
 /** What `henge init` prints: the machines, the next steps, the client's URL, and warnings. */
+import { existsSync } from 'node:fs';
 import { isIPv4, isIPv6 } from 'node:net';
-import { isAbsolute } from 'node:path';
-import { maskPasswords } from '../../daemon/index.js';
+import { isAbsolute, normalize, resolve } from 'node:path';
+import { ConfigError, inputsNamedIn, maskPasswords } from '../../daemon/index.js';
 import { quoted } from '../../formats/wording.js';
 import type { Passwords } from './credentials.js';
 import { urlOf } from './files.js';
@@ -35,6 +36,7 @@ export function summaryOf(folder: Folder, change: Change, passwords: Passwords) 
     warnings: [
       ...warningsOf(layout),
       ...folder.edited.map((file) => `${folder.pathOf(file)} was edited, so it stays. Delete it to get a new one.`),
+      ...layout.machines.flatMap((machine) => filesLeftBehind(folder, machine)),
       ...['admin', 'app']
         .filter((user) => passwords[user] === undefined)
         .map((user) => `The password of ${user} was not made here. Add it to the URL in ${user}.env.`),
@@ -95,6 +97,24 @@ function stepsOf(folder: Folder, { added, forgotten, joining, layout }: Change, 
     ...updated.flatMap((machine) => ['henge status  # go on when all nodes are in', install(machine)]),
     'henge status',
   ];
+}
+
+/** Warns of the files that an edited henge.yaml names, and that install.sh will not bring to the machine. */
+function filesLeftBehind(folder: Folder, { name }: Machine): string[] {
+  if (!folder.edited.includes(`${name}/henge.yaml`)) return [];
+  const [config, own] = [folder.pathOf(`${name}/henge.yaml`), `${resolve(folder.pathOf(name))}/`];
+  const isCopied = (file: string): boolean => {
+    const source = normalize(file).replace(/^\/etc\/henge\//, () => own);
+    return source.startsWith(own) && existsSync(source);
+  };
+  const advice = `Unless the machine has it, put it into ${folder.pathOf(name)} and name it as $CONFIG_DIR/NAME.`;
+  try {
+    const others = inputsNamedIn(config).filter((file) => !isCopied(file));
+    return others.map((file) => `${config} names ${file}, which will not be installed. ${advice}`);
+  } catch (error) {
+    if (error instanceof ConfigError) return [error.message];
+    throw error;
+  }
 }
 
 function warningsOf({ machines, rf = 2, etcd }: Layout): string[] {

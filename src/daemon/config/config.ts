@@ -18,13 +18,14 @@ import { bytes } from '../../formats/wording.js';
 import { Limit } from '../../protocol/spec.js';
 import { RF_MAX, WEIGHT_MAX } from '../../ring/index.js';
 import { IO_CHOICES } from '../../store/index.js';
+import { variableValue } from '../../system/environment.js';
 import { homeFolder } from '../../system/home.js';
 import { ConfigError } from './error.js';
 import { readConfigFile } from './file.js';
 import { memoryLimit, processorLimit, reachableAddress } from './machine.js';
 import { ARENA_BYTES_MIN, memoryAdvice } from './memory-advice.js';
 import { maskPasswords, parseRegistryLocation } from './registry-location.js';
-import { isVerbatim, plainValue, variableValue } from './values.js';
+import { isVerbatim, plainValue } from './values.js';
 import { reachable } from './wildcard.js';
 
 export { ConfigError };
@@ -330,6 +331,12 @@ function settingsInFile(file: string, warn: (message: string) => void): Setting[
       },
     ];
   });
+}
+
+/** The files that a node with this configuration file reads, with $CONFIG_DIR expanded. @throws ConfigError */
+export function inputsNamedIn(file: string): string[] {
+  const settings = settingsInFile(file, () => {});
+  return settings.flatMap(({ option, argument, text }) => (argument === 'FILE' && option !== 'arena' ? text : []));
 }
 
 /** Refuses two spellings of an option with different values, where neither takes precedence. */

@@ -10,16 +10,9 @@ import { homeFolder } from '../../system/home.js';
 import { ConfigError } from './error.js';
 import { maskPasswords } from './registry-location.js';
 
-const QUOTED = /^(?:"(.*)"|'(.*)'|“(.*)”|‘(.*)’)$/s;
 const BARE_NUMBER = /^\d+(\.\d+)?$/;
 
 type Warn = (message: string) => void;
-
-/** Undefined if the variable is empty. `docker run --env-file` passes on quotes and a CR as part of the value. */
-export function variableValue(written = ''): string | undefined {
-  const text = written.trim();
-  return (QUOTED.test(text) ? text.slice(1, -1).trim() : text) || undefined;
-}
 
 /** Whether the value is taken letter by letter, even if it looks like a number. */
 export const isVerbatim = (argument?: string): boolean => argument === 'NAME' || isPath(argument);

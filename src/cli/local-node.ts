@@ -1,0 +1,90 @@
+/**
+ * Lets a command on a node's machine connect by that node's configuration: at its address, with its certificate, and as
+ * the nodes' own user. That grants nothing new, since whoever can read these files could run a node with them.
+ */
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { SEEDS_DEFAULT } from '../client/connection/seeds.js';
+import {
+  Certificates,
+  type Config,
+  ConfigError,
+  loadConfig,
+  membersIn,
+  openRegistry,
+  ownCredentials,
+  silentLog,
+} from '../daemon/index.js';
+import { formatHostPort, type HostPort, isLoopback, isWildcard, parseHostPort } from '../formats/addresses.js';
+import { namesTls, readVariables, tlsOf, VARIABLES } from '../system/environment.js';
+import type { ClusterOptions } from './command.js';
+import { secretsAt } from './init/credentials.js';
+
+/** A machine accepts or refuses its own connections at once, unless a firewall drops them. */
+const PROBE_MS_MAX = 1_000;
+
+/** The settings that `henge serve` would have here. @throws ConfigError */
+export function nodeConfig(file: string | undefined): Config {
+  // Without a certificate, the authority is meant for commands: a node would need both.
+  const hidden = readVariables().tlsCert === undefined && { [VARIABLES.tlsCa]: undefined };
+  return loadConfig({ flags: { config: file }, environment: { ...process.env, ...hidden } }).config;
+}
+
+/**
+ * The options that the file adds. A user or TLS options that were given stay. Unless the file `isNamed` by a flag, it
+ * yields to another node at the default address, such as that of `henge dev`.
+ * @throws Error if the file, or one that it names, cannot be used
+ */
+export async function accessBy(
+  file: string,
+  given: ClusterOptions,
+  isNamed: boolean,
+): Promise<Partial<ClusterOptions>> {
+  const config = nodeConfig(file);
+  const { host, port } = config.listen;
+  if (port === 0) throw new ConfigError(`file ${file}: the node takes any free port, so name it with --seeds`);
+  const own = formatHostPort({ host: isWildcard(host) ? '127.0.0.1' : host, port });
+  if (!isNamed && own !== SEEDS_DEFAULT && (await isListening(SEEDS_DEFAULT))) return {};
+  const credentials = {
+    ...(!given.tls && !namesTls(given) && certificatesOf(config)),
+    ...(given.user === undefined && (await loginOf(config))),
+  };
+  const others = isLoopback(host) || (await isListening(own)) ? [] : await memberAddresses(config);
+  return { ...credentials, seeds: [...new Set([own, ...others])].join() };
+}
+
+function certificatesOf({ tlsCa, tlsCert, tlsKey }: Config) {
+  const files = { tlsCa, tlsCert, tlsKey };
+  // This throws if the user may not read them.
+  return tlsOf(files) && { ...files, isAnyNameTrusted: true };
+}
+
+async function loginOf({ users, secretFile, registry }: Config) {
+  if (users === undefined) return undefined;
+  const [secret, previous] = await secretsAt(secretFile ?? registry);
+  // During a rotation this node accepts the previous secret, before its restart and after it. Others may not.
+  return previous === undefined ? ownCredentials(secret) : { ...ownCredentials(previous), forward: 'always' as const };
+}
+
+/** For a machine whose own node is down. */
+async function memberAddresses(config: Config): Promise<string[]> {
+  // Opening a folder would make it.
+  if (config.registry.startsWith('dir:')) return [];
+  try {
+    const registry = await openRegistry(config.registry, Certificates.of(config, silentLog()));
+    return (await membersIn(registry).finally(() => registry.close())).map(({ address }) => address);
+  } catch {
+    // The command reports that this machine's node does not answer, and `henge doctor` examines the registry.
+    return [];
+  }
+}
+
+function isListening(address: string): Promise<boolean> {
+  const socket = connect(parseHostPort(address) as HostPort);
+  return once(socket, 'connect', { signal: AbortSignal.timeout(PROBE_MS_MAX) })
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => socket.destroy());
+}
