@@ -143,6 +143,73 @@ test.skipIf(!mayRun || !maySystemd || !hasEtcdctl)(
   },
 );
 
+/** The commands in a section of the runbooks, in blocks and in the text. */
+function runbook(section: string): string[] {
+  const [, rest = ''] = readFileSync(join(ROOT, 'docs/operating/runbooks.md'), 'utf8').split(`# ${section}\n`);
+  const commands = rest.split('\n##')[0]?.match(/(?<=^|`)(henge|systemctl|--tls-ca) [^`#\n]*[^`#\s]/gm) ?? [];
+  expect(commands, section).not.toEqual([]);
+  return commands;
+}
+
+test.skipIf(!mayRun || !maySystemd)('the runbooks work as printed on the machines', SLOW, async () => {
+  const hosts = { a: '10.0.0.1', b: '10.0.0.2', c: '10.0.0.3' };
+  const names = ['a', 'b', 'c'] as const;
+  using folder = scratch();
+  await using machines = await TestMachines.open(folder.path, environmentIn(folder.path), OWN, ...Object.values(hosts));
+  await using running = new Fleet(machines);
+  await running.boot(...Object.values(hosts));
+  const operator = new Operator(machines, OWN);
+  const on = (name: keyof typeof hosts, line = 'false') => `ssh root@${hosts[name]} '${line}'`;
+  const install = (name: keyof typeof hosts) => `henge-cluster/${name}/install.sh root@${hosts[name]}`;
+  const [init, ...steps] = commandsOf('Three machines');
+  await operator.follow(`${init} --memory 32mb --workers 1`);
+
+  await operator.follow(`echo 'quota-file: $CONFIG_DIR/more/our quotas.yaml' | tee -a henge-cluster/?/henge.yaml`);
+  const missing = expect.stringContaining('/etc/henge/more/our quotas.yaml, which this machine lacks');
+  expect(await operator.run(install('a'))).toEqual({ status: 1, text: missing });
+  await operator.follow(on('a', 'test ! -e /etc/henge'), 'mkdir more');
+  writeFileSync(join(folder.path, 'more/our quotas.yaml'), 'quotas: [{ prefix: "shop:", min: 10% }]');
+  await operator.follow(...names.map((name) => `ln -s ../../more henge-cluster/${name}`), ...steps);
+  await operator.awaitMembers('abc');
+  await operator.eventually(on('b', 'henge quota list | grep shop:'));
+  await operator.follow(WRITE_KEYS);
+
+  const checkup = on('a', runbook('Runbooks')[0]);
+  expect(await operator.follow(checkup)).toMatch(/registry answers.*etcd:https.*all nodes answer/s);
+  const stranger = await operator.run(on('a', 'runuser -u nobody -- henge status'));
+  expect(stranger).toEqual({ status: 1, text: expect.stringContaining('run the command as root') });
+
+  // The nodes restart all at once, in the first round of a new secret.
+  await operator.follow('henge secret rotate henge-cluster/secret');
+  await operator.follow(...names.map((name) => `${on(name, 'cat >/etc/henge/secret')} <henge-cluster/secret`));
+  const [restart = ''] = runbook('Rolling restarts');
+  await Promise.all(names.map((name) => operator.follow(on(name, restart.replace(' a ', ` ${name} `)))));
+  await operator.awaitMembers('abc');
+  expect(await operator.follow(READ_KEYS)).toBe(KEYS.join(''));
+  expect(await operator.follow(checkup)).not.toContain('answers only through');
+
+  const losses = runbook('Writes were lost').filter((line) => line.startsWith('henge losses'));
+  await operator.follow(...losses.map((line) => on('b', line)));
+
+  for (const line of runbook('The registry was lost').filter((each) => each.startsWith('systemctl'))) {
+    await Promise.all(names.map((name) => operator.follow(on(name, line))));
+  }
+  await operator.eventually(names.map((name) => on(name, 'journalctl -u henge | grep restored')).join(' || '));
+  await operator.awaitMembers('abc');
+
+  await operator.follow(on('c', 'systemctl stop henge'));
+  expect(await operator.follow(on('c', 'henge prepare-stop c'))).toContain('may stop');
+  await running.at(hosts.c)[Symbol.asyncDispose]();
+  await operator.follow(on('a', runbook('A machine died')[0]));
+  await operator.awaitMembers('ab');
+  expect(await operator.follow(READ_KEYS)).toBe(KEYS.join(''));
+
+  const [stop, move = '', ...others] = runbook('Moving to another registry');
+  const registries = 'etcd:https://10.0.0.1:2379 etcd:https://10.0.0.1:2379/other';
+  const line = `${move.replace(/dir:\S+ \S+/, registries)} ${others.at(-1)}`;
+  expect(await operator.follow(on('a', stop), on('b', stop), on('a', line))).toContain('has moved');
+});
+
 test.skipIf(!mayRun || !maySystemd)('one node grows to three machines, and keeps its items', SLOW, async () => {
   const hosts = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
   using folder = scratch();
