@@ -142,7 +142,7 @@ async function resolveConnection(command: Command): Promise<void> {
   if (file === undefined) return;
   const { accessBy } = await import('./local-node.js');
   try {
-    const access = { ...(await accessBy(file, options, isNamed)), config: file };
+    const access: Partial<ClusterOptions> = { ...(await accessBy(file, options, isNamed)), config: file };
     for (const [name, value] of Object.entries(access)) command.setOptionValue(name, value);
   } catch (error) {
     const why = (error as Error).message.replace(/EACCES.*/, '$&; run the command as root');

@@ -2,6 +2,7 @@
  * `henge init`: writes a folder for each machine of a cluster, with all that its node and its member of etcd need. It
  * contacts no machine. A later run in the same place adds machines, and keeps the secret, authorities and users.
  */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { isAbsolute, join, resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
@@ -19,12 +20,13 @@ import {
   UsageError,
   valueOption,
 } from './command.js';
-import { certificatesIn, certifyMachine, makeIdentity, makeUsers, secretsAt, stillValid } from './init/credentials.js';
+import { certificatesIn, certifyMachine, makeIdentity, makeUsers, stillValid } from './init/credentials.js';
 import { deriveMachine, deriveVariables } from './init/files.js';
 import { Folder, Mode } from './init/folder.js';
 import { type Change, changeOf, Layout, type Request, type Settings } from './init/layout.js';
 import { parseMachine } from './init/machines.js';
 import { summaryOf, textOf } from './init/summary.js';
+import { secretsAt } from './stored-secret.js';
 
 interface Options extends Settings {
   readonly dir: string;

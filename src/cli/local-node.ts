@@ -16,9 +16,8 @@ import {
   silentLog,
 } from '../daemon/index.js';
 import { formatHostPort, type HostPort, isLoopback, isWildcard, parseHostPort } from '../formats/addresses.js';
-import { namesTls, readVariables, tlsOf, VARIABLES } from '../system/environment.js';
-import type { ClusterOptions } from './command.js';
-import { secretsAt } from './init/credentials.js';
+import { namesTls, readVariables, tlsOf, VARIABLES, type Variables } from '../system/environment.js';
+import { secretsAt } from './stored-secret.js';
 
 /** A machine accepts or refuses its own connections at once, unless a firewall drops them. */
 const PROBE_MS_MAX = 1_000;
@@ -35,11 +34,7 @@ export function nodeConfig(file: string | undefined): Config {
  * yields to another node at the default address, such as that of `henge dev`.
  * @throws Error if the file, or one that it names, cannot be used
  */
-export async function accessBy(
-  file: string,
-  given: ClusterOptions,
-  isNamed: boolean,
-): Promise<Partial<ClusterOptions>> {
+export async function accessBy(file: string, given: Variables & { readonly tls?: boolean }, isNamed: boolean) {
   const config = nodeConfig(file);
   const { host, port } = config.listen;
   if (port === 0) throw new ConfigError(`file ${file}: the node takes any free port, so name it with --seeds`);

@@ -7,15 +7,10 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
-import { ConfigRecord } from '../../cluster/index.js';
 import {
   freshSecret,
   freshUser,
-  openRegistry,
   type Secrets,
-  secretsIn,
-  secretsInFile,
   secretsText,
   USER_ROLES,
   type User,
@@ -43,21 +38,6 @@ export function makeIdentity(folder: Folder, secrets: Secrets = [freshSecret()])
     if (folder.read(`${name}.crt`) !== undefined || folder.read(`${name}.key`) !== undefined) continue;
     const order = { name: 'Henge machines', purpose: 'authority', days: AUTHORITY_DAYS, hosts: [] } as const;
     putPair(folder, name, issue(order, name === 'ca' ? undefined : authorityIn(folder, 'ca')));
-  }
-}
-
-/** The secret in a file, or the one that the folder registry `dir:PATH` keeps. @throws ConfigError, UsageError */
-export async function secretsAt(place: string): Promise<Secrets> {
-  if (!place.startsWith('dir:')) return secretsInFile(place);
-  // Opening any other folder would make a registry of it.
-  if (!existsSync(join(place.slice('dir:'.length), '.nodes'))) throw new UsageError(`There is no cluster in ${place}.`);
-  const registry = await openRegistry(place);
-  try {
-    const secret = ConfigRecord.safeParse((await registry.get('config'))?.value).data?.secret;
-    if (secret === undefined) throw new UsageError(`${place} keeps no secret: name the nodes' --secret-file.`);
-    return secretsIn(secret);
-  } finally {
-    registry.close();
   }
 }
 
