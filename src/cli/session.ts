@@ -5,7 +5,7 @@
  */
 
 import type { ConnectOptions, Henge, HengeError } from '../client/index.js';
-import { harmless } from '../formats/json.js';
+import { printableOutput } from '../formats/printable.js';
 import { reasonOf } from '../protocol/failure.js';
 import { addressMapOf, readPem, readVariables, tlsOf } from '../system/environment.js';
 import { type ClusterOptions, Failure, UsageError } from './command.js';
@@ -35,7 +35,7 @@ export async function withCluster<T>(
   } catch (error) {
     if (!(error instanceof HengeError)) throw error;
     if (cluster === undefined && options.whyNotLocal !== undefined) {
-      process.stderr.write(harmless(`Note: this machine's node cannot be used: ${options.whyNotLocal}\n`));
+      process.stderr.write(printableOutput(`Note: this machine's node cannot be used: ${options.whyNotLocal}\n`));
     }
     throw cluster !== undefined && isAboutMember(error) ? new Failure(withStatus(error)) : explained(error, options);
   } finally {
