@@ -20,7 +20,7 @@ import type { HttpBoot, NodeRequest } from './messages.js';
 import { readCommand } from './operator.js';
 import { SingleRequest } from './request.js';
 import { endGently, errorReply, HttpError, type Reply, refuseBody, respond } from './respond.js';
-import { onFirstByte, TlsLayer } from './tls.js';
+import { onFirstByte, type Pems, TlsLayer } from './tls.js';
 
 const CACHE_PATH = '/v1/cache/';
 const INSPECTION_PATHS = ['/v1/usage', '/v1/explain'];

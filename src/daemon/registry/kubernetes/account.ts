@@ -3,14 +3,16 @@
  * pod: the address in two variables, and token, certificate authority and namespace as files. It replaces the files
  * while the pod runs, so they are read again from time to time.
  */
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { monotonicMs } from '../../../system/clock.js';
+import { readWatched } from '../../../system/text-files.js';
 import { ConfigError } from '../../config/config.js';
 
 const FOLDER_DEFAULT = '/var/run/secrets/kubernetes.io/serviceaccount';
 /** A token lasts at least ten minutes, and is replaced when a fifth of that is left. */
 const READ_AGAIN_MS = 60_000;
+/** The limit of a Secret or a ConfigMap, from which the files come. */
+const FILE_BYTES_MAX = 2 ** 20;
 
 export interface Credentials {
   readonly token: string;
@@ -71,10 +73,10 @@ export class ServiceAccount {
     const path = join(this.folder, name);
     let fault = 'is empty or malformed';
     try {
-      const text = readFileSync(path, 'utf8').trim();
+      const text = readWatched(path, FILE_BYTES_MAX).toString().trim();
       if (form.test(text)) return text;
     } catch (error) {
-      fault = `cannot be read (${(error as NodeJS.ErrnoException).code})`;
+      fault = `cannot be read (${(error as NodeJS.ErrnoException).code ?? (error as Error).message})`;
     }
     throw new ConfigError(
       `registry ${this.location} needs a service account, and ${path} ${fault}; set automountServiceAccountToken: ` +
