@@ -90,6 +90,8 @@ const FOUND: readonly number[] = [
 ];
 const FOUND_ORDERS: readonly number[] = [
   1_618_145_663,
+  // A read saw a later increment, but not the touch before it.
+  1_704_178_882,
   // A refused ifAbsent deleted the chunks that a later delete was checking.
   1_933_957_596,
   // A coalesced increment reported the expiry from before a touch.

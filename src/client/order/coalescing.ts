@@ -40,13 +40,15 @@ export function runOf(waiters: Fifo<Waiter>, nowMs: number, valueBytesMax: numbe
   // A read may see later writes. It does so here only if the queue would otherwise fall behind.
   const isLagging = nowMs - sinceMs > first.deadlineMs * LAG_SHARE;
   const isLong = isLagging || waiters.peak > SHORT;
-  const mayPass = (draft: Draft): boolean =>
-    draft.opcode === Opcode.GET ? isLagging : isLong && commutes(first, draft);
+  const mayPass = (draft: Draft, isExpirySeen: boolean): boolean =>
+    draft.opcode === Opcode.GET ? isLagging : isLong && !isExpirySeen && commutes(first, draft);
   const select = (joins: (first: Draft, later: Draft) => boolean): Waiter[] => {
     const run: Waiter[] = [];
+    let isExpirySeen = false;
     for (const waiter of candidatesIn(waiters, valueBytesMax)) {
       if (waiter.draft === first || joins(first, waiter.draft)) run.push(waiter);
-      else if (!mayPass(waiter.draft)) break;
+      else if (!mayPass(waiter.draft, isExpirySeen)) break;
+      else isExpirySeen ||= readsValueWithExpiry(waiter.draft);
     }
     return run;
   };
@@ -139,6 +141,10 @@ function commutes({ opcode, flags }: Draft, passed: Draft): boolean {
     (opcode === Opcode.INCREMENT || opcode === Opcode.APPEND) && (flags & (NO_CREATE | RequestFlag.WANT_META)) === 0;
   return isCreating && passed.opcode === Opcode.TOUCH;
 }
+
+/** If such a read sees a later write, it must also see the touches before that write. */
+const readsValueWithExpiry = ({ opcode, answer }: Draft): boolean =>
+  opcode === Opcode.GET && answer === AnswerKind.ENTRY;
 
 function coalesce(drafts: readonly Draft[]): Coalesced {
   const first = drafts[0] as Draft;
