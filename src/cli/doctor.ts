@@ -115,7 +115,10 @@ const MACHINE: readonly ((config: Config) => Finding | Finding[] | Promise<Findi
   },
   function certificates(config) {
     try {
-      return expiryFindings(Certificates.of(config, silentLog()), undefined);
+      const own = Certificates.of(config, silentLog());
+      const text = own?.state.whyUnfit;
+      const remedy = 'Install certificates that all nodes accept.';
+      return [...expiryFindings(own, undefined), ...(text ? [{ level: 'warning', text, remedy } as const] : [])];
     } catch (error) {
       return { level: 'warning', text: `the certificates' dates are unknown: ${(error as Error).message}` };
     }
