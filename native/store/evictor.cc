@@ -96,6 +96,8 @@ std::optional<float> Evictor::scoreOf(uint32_t offset, uint64_t nowMs) {
     return eligibility_.hasExcessTombstones() ? std::nullopt : std::optional(PINNED);
   if (isPinned(record)) return PINNED;
   if (eligibility_.goesFirst(record)) return 0;
+  // Only in a victim: a sample may be any bytes, whose key cannot be read.
+  if (phase_ != Phase::IDLE && putBack_ < STAND_IN_PUT_BACK_MAX && standIn_.keeps(record)) return PINNED;
   uint32_t bytes = record.size();
   if (record.isBig()) bytes = record.keyBytes() + record.valueBytes();
   return view_.learner->score(record.head()->heat, bytes);
@@ -193,6 +195,7 @@ bool Evictor::chooseVictim(uint64_t nowMs) {
   if (spare_ == NO_REGION) keepAsSpare(Pool(view_).claim(LOG_KEPT, locker_.place(), 0));
   relearnIfDue();
   eligibility_.review(false, nowMs);
+  standIn_.review();
   uint32_t region = findVictim(nowMs);
   // Another worker may have chosen the same one a moment ago.
   for (uint32_t tries = 0; region != NO_REGION && !Pool(view_).beginEviction(region, locker_.place()); tries++) {

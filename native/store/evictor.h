@@ -7,7 +7,8 @@
 // Young and protected items are *pinned* (retention.h): they survive whatever their score. Each evictor keeps a spare
 // region, so that survivors find room even if other workers have taken all free ones. A victim with next to nothing but
 // pinned items is put back. If that happens many times in a row, young items lose their pin for one victim: eviction
-// always makes progress. Quotas pin whole groups of keys (eligibility.h), and give way likewise.
+// always makes progress. Quotas pin whole groups of keys (eligibility.h), and a stand-in its newest items
+// (stand_in.h). Both give way likewise.
 #pragma once
 
 #include <optional>
@@ -18,6 +19,7 @@
 #include "log.h"
 #include "retention.h"
 #include "shortlist.h"
+#include "stand_in.h"
 
 namespace henge {
 
@@ -56,6 +58,8 @@ class Evictor {
   static constexpr uint32_t PUT_BACK_MAX = 16;
   // Victims in a row that free next to nothing, before maximums are ignored for one, and minimums after twice as many.
   static constexpr uint32_t LEAN_MAX = 8;
+  // A stand-in's items give way before quotas and young items do.
+  static constexpr uint32_t STAND_IN_PUT_BACK_MAX = LEAN_MAX / 2;
   static constexpr uint32_t BATCH = 8;
 
   // A record of the victim, and where the index has its entry, or that of the item that a fragment belongs to.
@@ -107,6 +111,7 @@ class Evictor {
   Log& kept_;
   Shortlist shortlist_;
   Eligibility eligibility_;
+  StandIn standIn_{view_};
   Learner::Losses losses_;
   float threshold_ = 0;  // asked of the learner once for each victim, since that takes a microsecond
   Cut cut_;

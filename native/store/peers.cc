@@ -7,27 +7,10 @@ namespace henge {
 namespace {
 
 constexpr uint64_t GENERATION_MASK = 0xffff;
-// The interval of heartbeats, and as much for a late link.
-constexpr uint64_t WATERMARK_LAG_MS = 1'000;
-// Above the longest failover with default leases, 22 s. The ghosts of a node that is gone must make room some time.
-constexpr uint64_t SILENCE_MS_MAX = 30'000;
 
 uint64_t sinceWord(uint64_t ms, uint64_t before) { return ms << 16 | ((before + 1) & GENERATION_MASK); }
 
 }  // namespace
-
-// This node's own watermark is by the leader's clock too, and also stands still while the leader is silent.
-Version rankByWatermark(const View& view, const Version& version) {
-  for (uint32_t i = 0; i < PEERS_MAX && version.node != 0; i++) {
-    const Peer& peer = view.peers[i];
-    if (peer.node.load(std::memory_order_acquire) != version.node) continue;
-    const uint64_t watermarkMs = peer.watermark.load(std::memory_order_relaxed) & SINCE_NOTHING;
-    const uint64_t untilMs = (version.time >> 16) + WATERMARK_LAG_MS;
-    const bool isGone = steadyMs(view) >= peer.heardAtMs.load(std::memory_order_acquire) + SILENCE_MS_MAX;
-    return isGone || untilMs < watermarkMs ? version : Version{UINT32_MAX, untilMs - watermarkMs, version.node};
-  }
-  return version;
-}
 
 uint32_t Peers::find(uint16_t node) const {
   for (uint32_t i = 0; i < PEERS_MAX && node != 0; i++) {

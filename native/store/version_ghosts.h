@@ -4,8 +4,8 @@
 // The table has (hash, version) in sets of four, the latest ghost first. A ghost that is displaced raises the floor of
 // its slot. From then on an item of an absent key that is not above the floor is taken only from the slot's leader.
 //
-// The oldest ghost is displaced, which keeps the floors low. A floor above a lagging copy's watermark costs that copy
-// all its items in a failover, and a whole slot in a catch-up.
+// The ghost with the lowest version is displaced, which keeps the floors low. A floor above a lagging copy's watermark
+// costs that copy all its items in a failover, and a whole slot in a catch-up.
 //
 //   set, 96 B:   [hash 8 | time 8 | epoch 4 | node 2 | slot 2] [..] [..] [..]     hash 0 = no entry
 #pragma once
@@ -46,14 +46,13 @@ class VersionGhosts {
     return {};
   }
 
-  // Remembers a key's version. True: the ghost in *displaced had to be forgotten: the one with the lowest rank.
-  template <typename RankOf>
-  bool put(uint64_t hash, const Version& version, uint16_t slot, Ghost* displaced, const RankOf& rankOf) {
+  // Remembers a key's version. True: the ghost in *displaced had to be forgotten.
+  bool put(uint64_t hash, const Version& version, uint16_t slot, Ghost* displaced) {
     if (sets_ == 0) return false;
     Ghost* set = setOf(hash);
     uint32_t last = 0;
     for (uint32_t i = 1; i < WAYS && set[last].hash != nonZero(hash); i++) {
-      if (set[i].hash == nonZero(hash) || rankOf(set[i]) < rankOf(set[last])) last = i;
+      if (set[i].hash == nonZero(hash) || set[i].version() < set[last].version()) last = i;
     }
     *displaced = set[last];
     memmove(set + 1, set, last * sizeof(Ghost));

@@ -19,8 +19,6 @@ struct View;
 
 // See forgotten_keys.h.
 void noteForgotten(const View& view, uint64_t hash, uint16_t slot, const Version& version);
-// The version itself, or a rank above all versions if another replica of its leader may have an older watermark.
-Version rankByWatermark(const View& view, const Version& version);
 
 struct View : Shape {
   char* base = nullptr;
@@ -118,15 +116,8 @@ struct View : Shape {
     const uint32_t segment = segmentOf(slot);
     segments[segment].hasVersionGhosts = 1;
     VersionGhosts::Ghost displaced;
-    if (versionGhostsOf(segment).put(hash, version, slot, &displaced, [this](const auto& one) { return rankOf(one); }))
+    if (versionGhostsOf(segment).put(hash, version, slot, &displaced))
       forgetVersion(displaced.hash, displaced.slot, displaced.version());
-  }
-  // A stand-in forgets last what a failover would ask it for. So does one that has left the row, whose other copies may
-  // still be unproven.
-  Version rankOf(const VersionGhosts::Ghost& ghost) const {
-    const auto state = static_cast<SlotState>(slots[ghost.slot].state);
-    const bool mayStandIn = state == SlotState::JOINING || state == SlotState::NONE;
-    return mayStandIn ? rankByWatermark(*this, ghost.version()) : ghost.version();
   }
   void forgetVersion(uint64_t hash, uint16_t slot, const Version& version) const {
     if ((slots[slot].flags & SlotFlag::POSSIBLE_LOSS) != 0) noteForgotten(*this, hash, slot, version);

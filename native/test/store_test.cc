@@ -309,16 +309,15 @@ TEST("the ghost of a young write outlasts those of old items that are evicted la
   std::string memory(VersionGhosts::bytesFor(1), 0);
   VersionGhosts ghosts(memory.data(), 1);
   VersionGhosts::Ghost displaced{};
-  const auto versionOf = [](const VersionGhosts::Ghost& ghost) { return ghost.version(); };
   const Version young{2, 900, 1};
-  CHECK(!ghosts.put(1, young, 0, &displaced, versionOf));
+  CHECK(!ghosts.put(1, young, 0, &displaced));
   for (uint64_t key = 2; key < 20; key++) {
-    const bool hasDisplaced = ghosts.put(key, Version{2, key, 1}, 0, &displaced, versionOf);
+    const bool hasDisplaced = ghosts.put(key, Version{2, key, 1}, 0, &displaced);
     CHECK(hasDisplaced == (key > VersionGhosts::WAYS));
     CHECK(!hasDisplaced || displaced.hash == key - (VersionGhosts::WAYS - 1));
   }
   CHECK(ghosts.find(1) == young);
-  CHECK(!ghosts.put(1, Version{2, 901, 1}, 0, &displaced, versionOf));
+  CHECK(!ghosts.put(1, Version{2, 901, 1}, 0, &displaced));
   CHECK(ghosts.find(1).time == 901 && ghosts.find(17).time == 17);
 }
 
