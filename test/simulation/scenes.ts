@@ -36,6 +36,7 @@ import { OUTLIVED } from './world/twin-workload.js';
 import {
   FORWARDING_WORLDS,
   firewallWorldOf,
+  perhapsWithTwoNodes,
   QUORUM_WORLDS,
   quorumWorldOf,
   quotaWorldOf,
@@ -219,6 +220,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
   [
     'found: requests that a peer refuses together lengthen its pause once',
     () => simulate({ ...seedWorldOf(167_332_536), hasDemotions: true }),
+  ],
+  [
+    'found: a take-over dials a stopping leader again whose link was reset',
+    () => simulate(perhapsWithTwoNodes(seedWorldOf(1_704_179_185))),
   ],
   ...FOUND_ORDERS.map((seed): [string, Scene] => [
     `found: order, seed ${seed}`,

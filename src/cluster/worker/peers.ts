@@ -17,6 +17,8 @@ const REDIAL_FIRST_MS = 100;
 const REDIAL_MS_MAX = 1_000;
 /** Links are reported as broken after so many failures: members learn of a new one at different moments. */
 const FAILURES_REPORTED = 4;
+/** The loss of its link, and one dial. */
+const FAILURES_OF_STOPPED = 2;
 /** A peer is unreachable after so long without a link. A restarted worker is dialled again within a second. */
 const UNREACHABLE_MS = 3_000;
 const NO_ROOM = 'this node has no room for another link; start it with more --memory or fewer --workers';
@@ -125,6 +127,14 @@ export class Peers {
     return this.#peers.get(number)?.link;
   }
 
+  /** Whether a resting member may still respond. One without a link is dialled again, until that has failed too. */
+  reachResting(number: number): boolean {
+    const peer = this.#peers.get(number);
+    if (peer === undefined || peer.failures >= FAILURES_OF_STOPPED) return false;
+    this.#dialIfDue(peer);
+    return true;
+  }
+
   /** Sends a request. Without a link the answer is LINK_LOST, at once. */
   ask(number: number, frame: Buffer, onAnswer: OnAnswer = () => {}): void {
     const link = this.linkTo(number);
@@ -219,15 +229,15 @@ export class Peers {
   }
 
   tick(): void {
-    const nowMs = this.env.monoMs();
-    for (const peer of this.#peers.values()) {
-      const { address, isResting } = peer.member;
-      // A resting member is about to stop. It gets no new links.
-      const isDue = address !== '' && isResting !== true && nowMs >= peer.dialAtMs;
-      if (!isDue || peer.link !== undefined || peer.isDialling) continue;
-      peer.isDialling = true;
-      this.env.dial(peer.member, Role.PEER);
-    }
+    // A resting member is about to stop. It gets a new link only for a take-over.
+    for (const peer of this.#peers.values()) if (peer.member.isResting !== true) this.#dialIfDue(peer);
+  }
+
+  #dialIfDue(peer: Peer): void {
+    if (peer.link !== undefined || peer.isDialling) return;
+    if (peer.member.address === '' || this.env.monoMs() < peer.dialAtMs) return;
+    peer.isDialling = true;
+    this.env.dial(peer.member, Role.PEER);
   }
 
   #keep(member: TopologyMember): void {

@@ -150,9 +150,11 @@ export class TakeOvers {
       const member = memberOf(number);
       return member !== undefined && mayBeAsked(member);
     };
-    // A resting member gets no new link (peers.ts). Without one it has stopped.
-    const canRespond = (number: number): boolean =>
-      isAskable(number) && (layout.isPresent(number) || this.peers.linkTo(number) !== undefined);
+    // A resting member without a link has stopped. The former leader gets a second try, for its last writes.
+    const leader = former?.votersIn(slot)[0] ?? (inquiry.sinceMs > 0 ? layout.baseRow(slot)[0] : undefined);
+    const isLinked = (number: number): boolean =>
+      number === leader ? this.peers.reachResting(number) : this.peers.linkTo(number) !== undefined;
+    const canRespond = (number: number): boolean => isAskable(number) && (layout.isPresent(number) || isLinked(number));
     const unheard = (...rows: (readonly number[])[]) => [...new Set(rows.flat())].filter((one) => !copies.has(one));
     const [formerRow, present] = [former?.votersIn(slot) ?? [], layout.presentIn(slot)];
     const lastRows = [...formerRow, ...(former?.comingRow(slot) ?? [])];
