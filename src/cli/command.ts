@@ -72,6 +72,8 @@ export interface ClusterOptions extends OutputOptions {
   /** FROM=TO,... */
   readonly addressMap?: string;
   readonly forward?: ForwardMode;
+  /** From a URL. */
+  readonly hashTags?: boolean;
   readonly deadline: number;
   /** TLS is used if any of these is set. `tlsCa`, `tlsCert` and `tlsKey` are paths. */
   readonly tls?: boolean;
@@ -152,7 +154,7 @@ async function resolveConnection(command: Command): Promise<void> {
   }
 }
 
-/** Turns a URL, given as --url or as --seeds, into the options for seeds, user, TLS and forwarding. */
+/** Turns a URL, given as --url or as --seeds, into the options for seeds, user, TLS and those of its query. */
 function resolveLocation(command: Command): void {
   const { url, seeds, user } = command.opts<ClusterOptions & { url?: string }>();
   const [urlSource, seedsSource] = [command.getOptionValueSource('url'), command.getOptionValueSource('seeds')];
@@ -160,6 +162,7 @@ function resolveLocation(command: Command): void {
   const location = usageOf(() => locationOf(urlSource === 'cli' || seedsSource === 'default' ? (url ?? seeds) : seeds));
   command.setOptionValue('seeds', location.seeds.join(','));
   if (location.isSecure) command.setOptionValue('tls', true);
+  if (location.hashTags !== undefined) command.setOptionValue('hashTags', location.hashTags);
   if (location.forward !== undefined && command.getOptionValueSource('forward') !== 'cli') {
     command.setOptionValue('forward', location.forward);
   }

@@ -23,6 +23,7 @@ export async function withCluster<T>(
       seeds: options.seeds,
       addressMap: addressMapOf(options.addressMap, '--address-map'),
       forward: options.forward,
+      hashTags: options.hashTags,
       tls: securityOf(options),
       ...credentialsOf(options),
       name: 'henge-cli',

@@ -2,6 +2,7 @@
 
 import { EventEmitter } from 'node:events';
 import { Opcode, type ResponseFrame } from '../protocol/index.js';
+import { unescapeBraces, withAppKey } from './base/braces.js';
 import { afterReading } from './base/clock.js';
 import { deprecate } from './base/deprecation.js';
 import { closedError, type HengeError } from './base/errors.js';
@@ -112,6 +113,8 @@ function assemble(
   makeCarrier?: CarrierMaker,
 ): Parts {
   const { compression, unsentBytesMax, classes } = settings;
+  const appKey = (key: Key): Key => (settings.hashTags ? key : (unescapeBraces(key) ?? key));
+  const appError = <E>(error: E): E => (settings.hashTags ? error : withAppKey(error));
   const look = (error?: HengeError): void => turns.nextTick(() => channels.carrier.look(error));
   const fleet = makeFleet(settings, {
     topology: (topology) => {
@@ -136,7 +139,7 @@ function assemble(
   const compressor = compression && new Compressor(compression, unsentBytesMax);
   const near = settings.near && new Near(settings.near, appNow, classes, (key) => queues.isBeingWritten(key));
   if (near !== undefined) fleet.watches.add(near);
-  const tags = new Tags(fleet, near, (...values) => emit('unconfirmed', ...values));
+  const tags = new Tags(fleet, near, (names, error) => emit('unconfirmed', names, appError(error)));
   const counts = new ReadCounts(fleet);
   const opener = new Opener(fleet, tags, large, classes, counts);
   const queues: KeyQueues = new KeyQueues(fleet, compressor, new Writes({ fleet, large, opener }), unsentBytesMax);
@@ -149,8 +152,8 @@ function assemble(
   );
   const parts = { settings, channels, fleet, large, queues, near, tags, opener, counts, locks };
   const flights = new Flights(parts, {
-    unstored: (key, error) => emit('unstored', key, error),
-    refreshFailed: (key, error) => emit('refreshFailed', key, error),
+    unstored: (key, error) => emit('unstored', appKey(key), appError(error)),
+    refreshFailed: (key, error) => emit('refreshFailed', appKey(key), appError(error)),
     loaderEnded,
   });
   return { ...parts, flights };

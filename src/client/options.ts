@@ -33,6 +33,7 @@ const NAMES: Readonly<Record<keyof ConnectOptions, true>> = {
   seeds: true,
   addressMap: true,
   forward: true,
+  hashTags: true,
   user: true,
   password: true,
   tls: true,
@@ -61,8 +62,9 @@ const NAMES: Readonly<Record<keyof ConnectOptions, true>> = {
 /** Checks a client's options. @throws HengeError INVALID_ARGUMENT */
 export function settingsOf(options: ConnectOptions) {
   checkOptions(options, NAMES, 'the client', "{ seeds: '10.0.0.1:7411' }", warnOfSurplus);
+  const connection = connectionSettingsOf(options);
   return {
-    ...connectionSettingsOf(options),
+    ...connection,
     ...routingSettingsOf(options),
     ...callDefaultsOf(options),
     ...channelSettingsOf(options),
@@ -70,7 +72,7 @@ export function settingsOf(options: ConnectOptions) {
     ...loadingSettingsOf(options),
     compression: parseCompression(options.compression),
     large: largeSettingsOf(options.largeValues),
-    near: parseNear(options),
+    near: parseNear(options, connection.hashTags),
   };
 }
 

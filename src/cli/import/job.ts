@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { Henge, HengeError } from '../../client/index.js';
 import { Limit } from '../../protocol/index.js';
-import { type ClusterOptions, Failure, Interruption, printResult } from '../command.js';
+import { type ClusterOptions, Failure, Interruption, printResult, UsageError } from '../command.js';
 import { withCluster } from '../session.js';
 import { AdapterKeys, type AdapterOptions } from './adapter-keys.js';
 import { type Access, type SourceOptions, textOf } from './address.js';
@@ -53,6 +53,9 @@ const EVICTING =
   'Henge is full and evicts items, so keys of this import may be missing. Give it more --memory or nodes.';
 
 export async function runImport(access: Access, options: ImportOptions): Promise<void> {
+  if (options.hashTags === false) {
+    throw new UsageError("An import keeps the keys' names and hash tags, so give it a URL without hashTags=false.");
+  }
   // A wrong path fails before the work is done.
   if (options.listConflicts !== undefined) await listConflicts(options.listConflicts, []);
   let isConnected = false;

@@ -1,6 +1,6 @@
 /** The options of a client that say where its nodes are, and how it talks to them. */
 
-import { checkOptions, parseCount, warnOfSurplus } from '../base/arguments.js';
+import { checkOptions, parseCount, shown, warnOfSurplus } from '../base/arguments.js';
 import { wrongArgument } from '../base/errors.js';
 import { parseDeadline } from '../base/times.js';
 import { Credentials } from './credentials.js';
@@ -21,6 +21,12 @@ export interface ConnectionOptions {
    * 'always': the client connects only to its seeds. 'never'.
    */
   readonly forward?: ForwardMode | undefined;
+  /**
+   * False: braces in keys are ordinary characters, so keys with JSON in them spread over all nodes. Such keys are
+   * stored under other names, so all clients that share them need the same setting. In a URL: `?hashTags=false`.
+   * Default true.
+   */
+  readonly hashTags?: boolean | undefined;
   /** User name, for nodes that require one (`henge serve --users`). */
   readonly user?: string | undefined;
   /** The user's password. The client proves that it knows the password without sending it. */
@@ -66,6 +72,7 @@ export function connectionSettingsOf(options: ConnectionOptions) {
   return {
     seeds: location.seeds,
     forward: parseForward(options.forward, location.forward),
+    hashTags: parseHashTags(options.hashTags, location.hashTags),
     dial: dialOf(options.tls || location.isSecure),
     /** Undefined: the client connects without a user. */
     credentials: credentialsOf(options, location),
@@ -92,6 +99,13 @@ function credentialsOf(options: ConnectionOptions, location: ClusterLocation): C
   if (!user || password === undefined) throw wrongArgument('user and password must be given together');
   if (typeof password !== 'string') throw wrongArgument('password must be text');
   return new Credentials(parseName('user', user) as string, password);
+}
+
+function parseHashTags(option: unknown, inUrl: boolean | undefined): boolean {
+  const hashTags = option ?? inUrl ?? true;
+  if (typeof hashTags !== 'boolean') throw wrongArgument(`hashTags must be true or false, not ${shown(option)}`);
+  if (inUrl === undefined || inUrl === hashTags) return hashTags;
+  throw wrongArgument('the URL and the options have a different hashTags; give it once');
 }
 
 function parseHedge(hedge: ConnectionOptions['hedge']): number | undefined {

@@ -24,6 +24,8 @@ export interface ClusterLocation {
   readonly password?: string | undefined;
   /** From the URL's query, `?forward=always`. */
   readonly forward?: ForwardMode | undefined;
+  /** Likewise, `?hashTags=false`. */
+  readonly hashTags?: boolean | undefined;
 }
 
 interface LocationOptions {
@@ -67,10 +69,11 @@ function locationOfUrl(url: string): ClusterLocation {
   if (/henges?:\/\//i.test(rest)) throw wrongArgument(`give one URL for all seeds, like ${EXAMPLE}`);
   // The last @ ends the password, so other special characters need no escape.
   const at = rest.lastIndexOf('@');
-  const forward = FORWARD_MODES.find((mode) => rest.endsWith(`?forward=${mode}`));
-  const hosts = rest.slice(at + 1, forward && rest.lastIndexOf('?')).replace(/\/$/, '');
-  if (!/^[\w.,\s:%[\]-]*$/.test(hosts)) {
-    const rule = 'a URL has no path, query or fragment, except ?forward=auto, always or never';
+  const queryAt = rest.indexOf('?', at + 1);
+  const query = queryAt < 0 ? {} : settingsIn(rest.slice(queryAt + 1));
+  const hosts = rest.slice(at + 1, queryAt < 0 ? undefined : queryAt).replace(/\/$/, '');
+  if (query === undefined || !/^[\w.,\s:%[\]-]*$/.test(hosts)) {
+    const rule = 'a URL has no path, query or fragment, except ?forward=auto, always or never, and ?hashTags=false';
     throw wrongArgument(`${rule}; pass other settings as options, not as in ${shown(url)}`);
   }
   const userInfo = rest.slice(0, Math.max(0, at));
@@ -80,8 +83,17 @@ function locationOfUrl(url: string): ClusterLocation {
     isSecure: scheme.toLowerCase() === 'henges',
     user: decoded('user', colon < 0 ? userInfo : userInfo.slice(0, colon)) || undefined,
     password: colon < 0 ? undefined : decoded('password', userInfo.slice(colon + 1)),
-    ...(forward && { forward }),
+    ...query,
   };
+}
+
+/** Undefined if the query has an unknown setting, or one twice. */
+function settingsIn(query: string): Pick<ClusterLocation, 'forward' | 'hashTags'> | undefined {
+  const pairs = query.split('&');
+  const forward = FORWARD_MODES.find((mode) => pairs.includes(`forward=${mode}`));
+  const hashTags = [true, false].find((value) => pairs.includes(`hashTags=${value}`));
+  const settings = { ...(forward && { forward }), ...(hashTags !== undefined && { hashTags }) };
+  return Object.keys(settings).length === pairs.length ? settings : undefined;
 }
 
 function decoded(what: string, text: string): string {

@@ -6,6 +6,7 @@
 import { isUtf8 } from 'node:buffer';
 import { slotOf } from '../../ring/index.js';
 import { abortable, abortError } from '../base/abort.js';
+import { escapeBraces } from '../base/braces.js';
 import { closedError, HengeError } from '../base/errors.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
 import { type CallDefaults, type CallOptions, deadlineOf } from '../calls/options.js';
@@ -23,14 +24,17 @@ const LANES_MAX = 8;
 /** The end of the last explanation in each lane of a client. */
 const LANES = new WeakMap<Fleet, Promise<unknown>[]>();
 
+type Look = Omit<Explanation, 'key' | 'keyBase64'>;
+
 interface Space {
-  readonly parts: { readonly fleet: Fleet; readonly settings: CallDefaults };
+  readonly parts: { readonly fleet: Fleet; readonly settings: CallDefaults & { readonly hashTags: boolean } };
   readonly prefix: string;
 }
 
 export async function explain({ parts, prefix }: Space, given: Key, options?: CallOptions): Promise<Explanation> {
   checkKey(given);
-  const key = Buffer.from(joinKeys(prefix, given));
+  const own = Buffer.from(joinKeys(prefix, given));
+  const key = parts.settings.hashTags ? own : escapeBraces(own);
   checkKey(key);
   const deadlineMs = deadlineOf(options, parts.settings.deadlineMs);
   const signal = options?.signal;
@@ -38,16 +42,20 @@ export async function explain({ parts, prefix }: Space, given: Key, options?: Ca
   if (parts.fleet.isClosing) throw closedError();
   const lanes = LANES.get(parts.fleet) ?? [];
   const earlier = lanes.length < LANES_MAX ? undefined : lanes.shift();
-  const explained = Promise.resolve(earlier).then(() => lookUntilSteady(parts.fleet, key, deadlineMs));
+  const explained = Promise.resolve(earlier).then(async () => ({
+    key: own.toString(),
+    ...(!isUtf8(own) && { keyBase64: own.toString('base64') }),
+    ...(await lookUntilSteady(parts.fleet, key, deadlineMs)),
+  }));
   LANES.set(parts.fleet, [...lanes, Promise.allSettled([explained])]);
   return signal === undefined ? explained : abortable(explained, signal);
 }
 
 /** A write deletes the chunks of the value that it replaces. They count as lost only if their head is still there. */
-async function lookUntilSteady(fleet: Fleet, key: Buffer, deadlineMs: number): Promise<Explanation> {
+async function lookUntilSteady(fleet: Fleet, key: Buffer, deadlineMs: number): Promise<Look> {
   await fleet.known(deadlineMs);
   const inquiry = new Inquiry(fleet, fleet.topology ?? (await fleet.fetchTopology()), deadlineMs);
-  let before: Explanation | undefined;
+  let before: Look | undefined;
   for (let looks = 0; looks < LOOKS_MAX; looks++) {
     const found = await look(inquiry, key);
     if (!found.chunks?.lost || found.version === before?.version) return found;
@@ -56,7 +64,7 @@ async function lookUntilSteady(fleet: Fleet, key: Buffer, deadlineMs: number): P
   throw new HengeError('BUSY', 'the large value kept being replaced while its chunks were checked');
 }
 
-async function look(inquiry: Inquiry, key: Buffer): Promise<Explanation> {
+async function look(inquiry: Inquiry, key: Buffer): Promise<Look> {
   const slot = slotOf(key);
   const [all = []] = await inquiry.ask([key]);
   const silent = silentCopies(inquiry, slot);
@@ -78,8 +86,6 @@ async function look(inquiry: Inquiry, key: Buffer): Promise<Explanation> {
   if (copy.role !== 'leader')
     incomplete.push({ code: 'no-leader', text: `no leader gave its facts, so these are from node ${copy.node}` });
   return {
-    key: key.toString(),
-    ...(!isUtf8(key) && { keyBase64: key.toString('base64') }),
     slot,
     atMs: copy.nowMs,
     ...finding,

@@ -5,6 +5,7 @@
  */
 
 import type { Version } from '../../protocol/index.js';
+import { escapeBraces } from '../base/braces.js';
 import { wrongArgument } from '../base/errors.js';
 import { joinKeys, type Key } from '../base/key.js';
 import type { Ttl } from '../base/times.js';
@@ -41,8 +42,9 @@ import type { Stamp } from '../tags/options.js';
 import type { KeyEvent } from '../watch/watch.js';
 import { inBulk, type ValuesByKey } from './batches.js';
 import { CLOSED } from './closed.js';
+import { escapingOperations } from './escaping.js';
 import { refusalOf, scanRefusalOf } from './narrowing.js';
-import { Operations, type Parts } from './operations.js';
+import { type KeyOperations, Operations, type Parts } from './operations.js';
 import { type Commands, commandChannel, traced, traceSubscribe } from './tracing.js';
 
 /**
@@ -53,7 +55,7 @@ export class Keyspace<V = unknown> {
   readonly #parts: Parts;
   readonly #prefix: string;
   readonly #client: Keyspace;
-  readonly #operations: Operations;
+  readonly #operations: KeyOperations;
   #traced: Commands | undefined;
 
   /** @internal Use Henge.connect and namespace. */
@@ -61,7 +63,7 @@ export class Keyspace<V = unknown> {
     this.#parts = parts;
     this.#prefix = prefix;
     this.#client = client ?? this;
-    this.#operations = new Operations(parts, prefix);
+    this.#operations = parts.settings.hashTags ? new Operations(parts, prefix) : escapingOperations(parts, prefix);
   }
 
   /** Hot path of every call: one flag, and one look at the channel. */
@@ -94,7 +96,8 @@ export class Keyspace<V = unknown> {
   /** @internal For adapters: corrects the count of hits and misses. `read` is the level of the read. Never fails. */
   reportRead(key: Key, report: ReadReport, read?: ReadLevel): void {
     const { counts, settings } = this.#parts;
-    counts.report(joinKeys(this.#prefix, key), report, readFlags(read, settings.readFlags));
+    const fullKey = joinKeys(this.#prefix, key);
+    counts.report(settings.hashTags ? fullKey : escapeBraces(fullKey), report, readFlags(read, settings.readFlags));
   }
 
   /** @internal The keys that begin with the prefix. */

@@ -67,7 +67,7 @@ import { invalidateTags, takeStamp } from '../tags/calls.js';
 import { msLeft } from '../tags/marker-store.js';
 import { isTagged, NEVER, type Stamp } from '../tags/options.js';
 import { setTagged } from '../tags/tagged-set.js';
-import { type KeyEvent, KeyWatch } from '../watch/watch.js';
+import { type AppKeyOf, type KeyEvent, KeyWatch } from '../watch/watch.js';
 import {
   bulkFor,
   countOf,
@@ -81,7 +81,7 @@ import {
 
 /** The parts of a client that all its keyspaces use. henge.ts puts them together. */
 export interface Parts extends LoadParts {
-  readonly settings: LoadSettings & { readonly compression: Compression | undefined };
+  readonly settings: LoadSettings & { readonly compression: Compression | undefined; readonly hashTags: boolean };
   readonly large: LargeValues;
   readonly flights: Flights;
   readonly locks: Locks;
@@ -90,6 +90,9 @@ export interface Parts extends LoadParts {
 
 /** An option of `touch` for the adapter of Next.js: an item that is invalidated or stale counts too. */
 const OF_ITEM = Symbol.for('henge.touch.ofItem');
+
+/** The public members, which escaping.ts has too. */
+export type KeyOperations = Pick<Operations, keyof Operations>;
 
 export class Operations {
   readonly #parts: Parts;
@@ -461,10 +464,14 @@ export class Operations {
     });
   }
 
-  watch(prefix?: Key, options: { readonly signal?: AbortSignal | undefined } = {}): AsyncIterable<KeyEvent> {
+  watch(
+    prefix?: Key,
+    options: { readonly signal?: AbortSignal | undefined } = {},
+    appKeyOf?: AppKeyOf,
+  ): AsyncIterable<KeyEvent> {
     checkOptions(options, { signal: true }, 'watch()', '{ signal }');
     const fullPrefix = Buffer.from(this.#prefixOf(prefix) as string);
-    return new KeyWatch(this.#fleet.watches, fullPrefix, Buffer.byteLength(this.#prefix), options.signal);
+    return new KeyWatch(this.#fleet.watches, fullPrefix, Buffer.byteLength(this.#prefix), options.signal, appKeyOf);
   }
 
   publish(channel: string, value: unknown, options?: CallOptions): Promise<number> {

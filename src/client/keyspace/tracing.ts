@@ -12,7 +12,7 @@ import type { Entry } from '../calls/answer.js';
 import type { ReadNote, ReadOutcome } from '../reading/counts.js';
 import type { GetOptions } from '../tags/call-options.js';
 import { labelOf } from './labels.js';
-import type { Operations } from './operations.js';
+import type { KeyOperations } from './operations.js';
 
 /** The context of a call, without its client. */
 export interface CommandContext {
@@ -43,7 +43,7 @@ export interface CommandContext {
 
 export const commandChannel = tracingChannel<unknown, CommandContext>('henge:command');
 
-export type Commands = Omit<Operations, 'addressOf' | 'prefix' | 'watch'>;
+export type Commands = Omit<KeyOperations, 'addressOf' | 'prefix' | 'watch'>;
 
 /** How many keys each command names. */
 const KEYS = {
@@ -81,7 +81,7 @@ type Command = keyof typeof KEYS;
 const READS: ReadonlySet<Command> = new Set(['get', 'getEntry', 'getMany', 'getOrSet', 'getStream', 'take']);
 
 /** The same commands, which publish their calls as those of `client`. */
-export function traced(operations: Operations, client: object): Commands {
+export function traced(operations: KeyOperations, client: object): Commands {
   const namespace = labelOf(operations.prefix);
   const contextOf = (command: string, keyCount?: number, key?: unknown): CommandContext & { client: object } => {
     const address = typeof key === 'string' || key instanceof Uint8Array ? operations.addressOf(key) : undefined;

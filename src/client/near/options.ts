@@ -2,6 +2,7 @@
 
 import { Limit } from '../../protocol/index.js';
 import { checkOptions, parseCount, shown } from '../base/arguments.js';
+import { escapeBraces } from '../base/braces.js';
 import { wrongArgument } from '../base/errors.js';
 import { parseTtl, type Ttl } from '../base/times.js';
 import type { CallDefaultOptions } from '../calls/options.js';
@@ -42,11 +43,10 @@ const BYTES_PER_ITEM_DEFAULT = 4_096;
 const NEAR_TTL_DEFAULT = '1m';
 
 /** Undefined: the client keeps nothing. @throws HengeError INVALID_ARGUMENT */
-export function parseNear({
-  near,
-  hotKeys,
-  read = 'primary',
-}: NearOptions & CallDefaultOptions): NearSettings | undefined {
+export function parseNear(
+  { near, hotKeys, read = 'primary' }: NearOptions & CallDefaultOptions,
+  hashTags = true,
+): NearSettings | undefined {
   if (!near && !hotKeys) return undefined;
   if (read !== 'primary')
     throw wrongArgument(`${near ? 'near' : 'hotKeys'} needs reads at level 'primary', not '${read}'`);
@@ -65,17 +65,18 @@ export function parseNear({
         ? Math.max(NEAR_BYTES_DEFAULT, items * BYTES_PER_ITEM_DEFAULT)
         : parseCount('near.bytesMax', bytesMax),
     ttlMs: parseTtl(ttl, 'near.ttl') || Number.POSITIVE_INFINITY,
-    prefixes: near ? parsePrefixes(prefixes) : [],
+    prefixes: near ? parsePrefixes(prefixes, hashTags) : [],
     hotTtlMs: parseHotKeys(hotKeys),
   };
 }
 
-function parsePrefixes(prefixes: readonly string[]): string[] {
+function parsePrefixes(prefixes: readonly string[], hashTags: boolean): string[] {
   if (!Array.isArray(prefixes) || prefixes.length === 0 || prefixes.some((prefix) => typeof prefix !== 'string')) {
     throw wrongArgument(`near.prefixes must be a list like ['user:', 'city:'], not ${shown(prefixes)}`);
   }
   const { WATCH_PREFIXES_MAX, WATCH_BYTES_MAX } = Limit;
-  const bytes = prefixes.reduce((sum, prefix) => sum + 2 + Buffer.byteLength(prefix), 0);
-  if (prefixes.length <= WATCH_PREFIXES_MAX && bytes <= WATCH_BYTES_MAX) return [...prefixes];
+  const stored = hashTags ? [...prefixes] : prefixes.map(escapeBraces);
+  const bytes = stored.reduce((sum, prefix) => sum + 2 + Buffer.byteLength(prefix), 0);
+  if (prefixes.length <= WATCH_PREFIXES_MAX && bytes <= WATCH_BYTES_MAX) return stored;
   throw wrongArgument(`a node watches at most ${WATCH_PREFIXES_MAX} near.prefixes, of ${WATCH_BYTES_MAX} bytes in all`);
 }

@@ -15,6 +15,9 @@ export type KeyEvent =
   | { readonly kind: 'written' | 'deleted' | 'expired'; readonly key: string | Buffer; readonly sequence: number }
   | { readonly kind: 'gap'; readonly sequence: number };
 
+/** Turns a stored key into the caller's. Undefined: its events are left out. */
+export type AppKeyOf = (stored: Buffer) => Buffer | undefined;
+
 /** Most events that wait for the caller. When there are more, one gap replaces all of them. */
 const WAITING_MAX = 10_000;
 /** The same for the length of their keys, each of which may have 64 KiB. */
@@ -46,6 +49,7 @@ export class KeyWatch implements AsyncIterable<KeyEvent>, Watcher {
     prefix: Buffer,
     private readonly skipped: number,
     private readonly signal: AbortSignal | undefined,
+    private readonly appKeyOf: AppKeyOf = (stored) => stored,
   ) {
     this.prefixes = [prefix];
   }
@@ -87,7 +91,8 @@ export class KeyWatch implements AsyncIterable<KeyEvent>, Watcher {
   happened(kind: number, key: Buffer): void {
     // The watch begins with its first gap.
     if (this.#sequence === 0 || isHidden(key, this.prefixes[0] as Buffer)) return;
-    const rest = key.subarray(this.skipped);
+    const rest = this.appKeyOf(key.subarray(this.skipped));
+    if (rest === undefined) return;
     this.#give({
       kind: KINDS[kind as keyof typeof KINDS],
       key: isUtf8(rest) ? rest.toString() : Buffer.from(rest),
