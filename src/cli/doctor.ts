@@ -236,9 +236,11 @@ const CLUSTER: readonly ((report: AssessedCluster) => readonly Finding[])[] = [
       remedy: 'Run timedatectl there: it tells whether the clock follows a time server.',
     }));
   },
-  function evictions({ nodes }) {
+  function evictions({ nodes, findings }) {
+    const skewed = findings.find(({ code }) => code === 'hash-tag')?.nodes ?? [];
     const short = nodes.filter(
-      ({ evictions, hits, misses }) => evictions > 0 && hits / (hits + misses) < HIT_RATIO_LOW,
+      ({ name, evictions, hits, misses }) =>
+        evictions > 0 && !skewed.includes(name) && hits / (hits + misses) < HIT_RATIO_LOW,
     );
     return short.map(({ name }) => ({
       level: 'warning',

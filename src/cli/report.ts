@@ -3,16 +3,25 @@
  *
  * The slots are computed from the topology, as every client does; the figures come from each node's STATS.
  */
+import { escapeBraces } from '../client/base/braces.js';
 import { Henge, type Member, type Topology } from '../client/index.js';
 import { Routes } from '../client/routing/router.js';
 import type { RebalanceStatus } from '../cluster/index.js';
+import { largestTagText } from '../formats/tag-skew.js';
 import { NO_NODE, SLOTS, slotOf, withoutBypass } from '../ring/index.js';
 import { answerOf, askMembers } from '../status/ask-members.js';
-import { type Assessment, assess, type MemberAssessment, type MemberStats } from '../status/assessment.js';
+import {
+  type Assessment,
+  assess,
+  type ClusterFinding,
+  type MemberAssessment,
+  type MemberStats,
+} from '../status/assessment.js';
 import { OPERATIONS } from '../status/history.js';
 import { ifLinked, regionWarnings } from '../status/region-warnings.js';
 import type { RegionsStatus } from '../status/regions.js';
 import type { LinkFigures } from '../status/reports.js';
+import type { NodeUsage } from '../usage/report.js';
 import { tellCluster } from './operator.js';
 
 /** What a node tells of itself, with the values that stand for a node that does not answer. */
@@ -114,7 +123,20 @@ async function assessMembers(cluster: Henge, topology: Topology): Promise<Assess
   const answers = read.flatMap(({ report, answer }) => (answer === undefined ? [] : [[report.name, answer] as const]));
   const { members, ...assessment } = assess(topology, new Map(answers), regionWarnings(regions, Date.now()));
   const nodes = read.map(({ report }, index) => ({ ...report, ...(members[index] as MemberAssessment) }));
-  return { epoch, rf, nodes, ...assessment, rebalance, ...(regions && { regions }) };
+  const findings = await Promise.all(assessment.findings.map((finding) => withTag(cluster, finding)));
+  return { epoch, rf, nodes, ...assessment, findings, rebalance, ...(regions && { regions }) };
+}
+
+/** A node that has just answered needs one more round trip. */
+const TAG_MS_MAX = 2_000;
+
+/** STATS are for every user, and so have no part of a key. The finding stands without the tag if that is refused. */
+async function withTag(cluster: Henge, finding: ClusterFinding): Promise<ClusterFinding> {
+  const [worst] = finding.nodes;
+  if (finding.code !== 'hash-tag' || worst === undefined) return finding;
+  const answer = await cluster.operate(worst, { kind: 'hash-tag' }, TAG_MS_MAX).catch(() => ({}));
+  const { largestTag } = answer as Pick<NodeUsage, 'largestTag'>;
+  return largestTag === undefined ? finding : { ...finding, cause: largestTagText(largestTag) };
 }
 
 /** The primary process answers from its memory. One that hangs must not hold up the command. */
@@ -194,7 +216,7 @@ export async function whereIs(cluster: Henge, keys: readonly string[]) {
   const topology = await cluster.topology();
   const routes = new Routes(withoutBypass(topology));
   return keys.map((key) => {
-    const slot = slotOf(Buffer.from(key));
+    const slot = slotOf(Buffer.from(Henge.partsOf(cluster).settings.hashTags ? key : escapeBraces(key)));
     const leader = routes.leaderOf(slot);
     const { name: node = '', address = '' } = topology.members[leader] ?? {};
     const others = routes.rowOf(slot).filter((index) => index !== leader);

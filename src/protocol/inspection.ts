@@ -16,6 +16,14 @@ export function commonPrefixes(a: readonly string[], b: readonly string[]): stri
 }
 
 /** The kinds of OPERATE that any worker answers for its own node, within the rights of the user. */
-export const INSPECTIONS: readonly unknown[] = ['usage', 'causes', 'explain', 'monitor', 'slow', 'refusals'];
+export const INSPECTIONS: readonly unknown[] = [
+  'usage',
+  'causes',
+  'explain',
+  'monitor',
+  'slow',
+  'refusals',
+  'hash-tag',
+];
 /** Their answers may exceed a node's largest frame, which follows `--max-value`. */
 export const REPORT_BYTES_MAX = 32 * 2 ** 20;

@@ -14,3 +14,4 @@ export * from './redundancy.js';
 export * from './rows.js';
 export * from './slot.js';
 export * from './table.js';
+export { type LargeSlots, type TagSkew, tagSkewsOf } from './tag-skew.js';

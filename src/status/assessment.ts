@@ -8,16 +8,20 @@
  * Nodes of older releases report less. Their links and copies are taken as sound, and their items are estimated.
  */
 import { type AliveRecord, countSlots, hasSlot, type LossSummary, openLosses } from '../cluster/index.js';
+import { skewFinding } from '../formats/tag-skew.js';
 import { count, percent } from '../formats/wording.js';
 import {
   type CutSlots,
   cutSlotsCounter,
+  type LargeSlots,
+  type MemoryKinds,
   type Observation,
   type Observations,
   type Redundancy,
   type RedundancySource,
   redundancyOf,
   SLOTS,
+  tagSkewsOf,
   withoutBypass,
 } from '../ring/index.js';
 import type { RefusedCommand } from '../store/index.js';
@@ -61,6 +65,8 @@ export interface MemberStats extends Partial<Holdings>, Partial<PeerFigures>, Sh
   readonly warnings?: readonly string[];
   readonly unreachable?: readonly string[];
   readonly items?: number;
+  readonly memory?: MemoryKinds;
+  readonly largeSlots?: LargeSlots;
   readonly slots?: number;
   readonly copySlots?: number;
   readonly joiningSlots?: number;
@@ -87,6 +93,7 @@ export interface ClusterFinding {
     | 'registry-unwritable'
     | 'writes-lost'
     | 'under-replicated'
+    | 'hash-tag'
     | 'node-warning'
     | 'redis-refused'
     | 'quotas-ignored'
@@ -159,6 +166,7 @@ export function assess(
     ...lossFindings(nodes),
     ...slownessFindings(nodes),
     ...copyFindings(nodes, redundancy, topology.rf),
+    ...tagFindings(nodes, topology.rf),
     ...shareFindings(topology, new Map(nodes.flatMap(({ name, stats }) => (stats ? [[name, stats]] : [])))),
     ...refusalFindings(nodes),
     ...quotaFindings(nodes),
@@ -335,6 +343,16 @@ function quotaFindings(nodes: readonly Node[]): ClusterFinding[] {
   if (text === undefined) return [];
   const names = text.slice(QUOTAS_IGNORED.length + ': '.length).split(', ');
   return [{ level: 'warning', code: 'quotas-ignored', nodes: names, text, remedy: 'Upgrade them.' }];
+}
+
+function tagFindings(nodes: readonly Node[], rf: number): ClusterFinding[] {
+  const holders = nodes.map(({ stats, ...node }) => ({
+    ...node,
+    memory: stats?.memory,
+    largeSlots: stats?.largeSlots,
+  }));
+  const finding = skewFinding(tagSkewsOf(holders, rf));
+  return finding === undefined ? [] : [{ level: 'warning', ...finding }];
 }
 
 function hiddenFindings({ name, stats: { hiddenSlots = 0 } = {} }: Node): ClusterFinding[] {

@@ -292,7 +292,7 @@ export interface NativeWorker
   /**
    * Collects items of a segment's slots (bit i of `mask`: its i-th slot) that were written at `sinceMs` or later,
    * tombstones included. Starts at `cursor` (0 to begin), and stops at `bytesMax` or after a few hundred buckets of the
-   * index. `isHotOnly`: only items with hits. For tests: stream() sends items without JavaScript.
+   * index. `isHotOnly`: only items with hits. For samples and tests: stream() sends items without JavaScript.
    */
   collect(
     segment: number,

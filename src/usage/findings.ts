@@ -3,6 +3,7 @@ import { count, wholePercent as percent } from '../formats/wording.js';
 import { MISS_CAUSES, type MissCause } from '../protocol/index.js';
 import { cappedMissesOf, crowdingOf } from './crowding.js';
 import { nameOf, type UsageFigures, type UsageNote, type UsageReport } from './report.js';
+import type { Skew } from './skew.js';
 
 /** With fewer reads a ratio is off by several points, and few items have had the chance to be read. */
 const READS_MIN = 1_000;
@@ -26,12 +27,13 @@ const CAUSE_WORDS: Readonly<Record<MissCause, string>> = {
 type Figures = Pick<UsageReport, 'total' | 'groups' | 'curve' | 'curveNotes' | 'quotas'> & {
   /** The report is of some keys only. */
   readonly isPartial: boolean;
+  readonly skew?: Skew | undefined;
 };
 
 /** `wholeBytes`: the memory that holds items when the nodes are full. */
 export function findingsOf(figures: Figures, wholeBytes: number): UsageNote[] {
   const { reads } = figures.total;
-  const crowding = crowdingOf(figures, wholeBytes);
+  const crowding = [...(figures.skew ? [figures.skew.finding] : []), ...crowdingOf(figures, wholeBytes)];
   // A group may suffer although the total looks well.
   const ofMemory = memory(figures).filter(({ code }) => crowding.length === 0 || code !== 'enough-memory');
   if (reads >= READS_MIN) return [...crowding, ...waste(figures), ...sourceOfMisses(figures), ...ofMemory];
@@ -60,7 +62,7 @@ function sourceOfMisses({ total, groups }: Figures): UsageNote[] {
 }
 
 function memory(figures: Figures): UsageNote[] {
-  const { total, curve, curveNotes, isPartial } = figures;
+  const { total, curve, curveNotes, isPartial, skew } = figures;
   const at = (factor: number) => curve.find(({ memoryFactor }) => memoryFactor === factor)?.hitRatio ?? Number.NaN;
   if (total.misses.evicted >= GAIN_MIN * total.reads) {
     // The curve is of all keys and ignores quotas. A report of some keys cannot tell which misses a maximum causes.
@@ -68,7 +70,7 @@ function memory(figures: Figures): UsageNote[] {
     const gainAt = (factor: number): number => curable * (at(factor) - at(1));
     const factor = [2, 4].find((one) => gainAt(one) >= GAIN_MIN);
     const evicted = `${percent(total.misses.evicted / total.reads)} of the reads miss an evicted key`;
-    if (factor === undefined) return [{ code: 'evictions', text: evicted }];
+    if (factor === undefined || skew?.isMainCause) return [{ code: 'evictions', text: evicted }];
     const gain = `would raise the cluster's hit ratio from ${percent(at(1))} to ${percent(at(1) + gainAt(factor))}`;
     return [{ code: 'more-memory', text: `${evicted}: ${factor === 2 ? 'twice' : 'four times'} the memory ${gain}` }];
   }

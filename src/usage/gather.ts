@@ -13,6 +13,7 @@ import { type IdTally, showIds } from './ids.js';
 import { GroupPattern } from './parts.js';
 import { memoryOf, quotasOf } from './quotas.js';
 import { LARGEST_MAX, type NodeUsage, type UsageNote, type UsageReport } from './report.js';
+import { type Skew, skewOf } from './skew.js';
 
 /** Enough for a walk over a busy node of many gigabytes. */
 const DEADLINE_MS = 60_000;
@@ -64,7 +65,8 @@ export async function readUsage(
   const explained = await explainMisses(cluster, answers);
   const gaps = gapsOf({ ...topology, members }, answers, { failures, departed });
   const copies = Math.max(1, Math.min(topology.rf, topology.members.length));
-  return reportOf({ nodes: [...answers.values()], explained, gaps, copies }, pattern, options);
+  const skew = skewOf(topology, answers);
+  return reportOf({ nodes: [...answers.values()], explained, gaps, copies, skew }, pattern, options);
 }
 
 interface Gathered {
@@ -72,10 +74,11 @@ interface Gathered {
   readonly explained: readonly ExplainedMiss[];
   readonly gaps: readonly UsageNote[];
   readonly copies: number;
+  readonly skew: Skew | undefined;
 }
 
 function reportOf(gathered: Gathered, pattern: GroupPattern, options: UsageOptions): UsageReport {
-  const { nodes, explained, gaps, copies } = gathered;
+  const { nodes, explained, gaps, copies, skew } = gathered;
   const windowMs = windowOf(nodes);
   const { tallies, shown } = showIds(talliesOf(gathered, pattern), pattern.text);
   const rows = [...groupsOf(tallies, { ...options, prefix: pattern.text, shown })];
@@ -86,7 +89,7 @@ function reportOf(gathered: Gathered, pattern: GroupPattern, options: UsageOptio
   const { items, bytes } = nodes.reduce((sum, { survey }) => sum.addItems(survey.own), new Tally()).figures(0);
   // A counter of a node must not change with the number of members.
   const quotas = quotasOf(nodes, copies, options.isForLabels ? 1 : copies);
-  const [curve, curveNotes] = [curveOf(nodes, copies), curveNotesOf(nodes)];
+  const [curve, curveNotes] = [curveOf(nodes, copies), curveNotesOf(nodes).concat(skew?.curveNote ?? [])];
   const figures = { windowMs, total: whole.figures(windowMs), groups, curve, curveNotes, quotas };
   const isPartial = pattern.text !== '' || nodes.some((node) => node.isPartial);
   const tombstones = Math.round(sumOf(nodes.map(({ stats }) => stats.tombstones)) / copies);
@@ -97,7 +100,7 @@ function reportOf(gathered: Gathered, pattern: GroupPattern, options: UsageOptio
     internal: { items, bytes },
     tombstones: isPartial ? null : { count: tombstones, memoryBytes: tombstones * TOMBSTONE_BYTES },
     largest: largestOf(nodes, pattern).slice(0, options.largest ?? 0),
-    findings: nodes.length === 0 ? [] : findingsOf({ ...figures, isPartial }, memoryOf(nodes, copies)),
+    findings: nodes.length === 0 ? [] : findingsOf({ ...figures, isPartial, skew }, memoryOf(nodes, copies)),
     estimated: {
       items: nodes.some(({ survey }) => !survey.isExact),
       reads:

@@ -1,5 +1,6 @@
 /** What a node tells of its usage, and the report of a whole cluster (docs/operating/usage.md). */
 import type { MissCause } from '../protocol/index.js';
+import type { LargeSlots } from '../ring/index.js';
 import type { ItemSums, ItemSurvey, NativeStats, PastReads } from '../store/index.js';
 
 export const LARGEST_MAX = 1_000;
@@ -23,6 +24,10 @@ export interface NodeUsage {
   readonly hasQuotas?: boolean;
   /** Only some keys were asked for, or may be seen. */
   readonly isPartial?: boolean;
+  /** Of all keys. Releases up to 0.4.0 lack it. */
+  readonly largeSlots?: LargeSlots;
+  /** The hash tag of the largest slot, if its keys were asked for and may be seen. */
+  readonly largestTag?: string;
   readonly stats: NativeStats;
   readonly uptimeMs: number;
 }

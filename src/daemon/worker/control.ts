@@ -42,6 +42,7 @@ import type { Rights } from '../auth/rights.js';
 import type { Entitled } from '../auth/roles.js';
 import type { WorkerBoot } from '../ipc/messages.js';
 import { Inventory } from './inventory.js';
+import { LargeSlotFinder } from './large-slots.js';
 
 export interface ControlAnswer {
   readonly frame: Buffer;
@@ -86,6 +87,7 @@ export class Control {
   /** The node's health, as the primary process reported it last. */
   health: HealthReport;
   readonly #inventory: Inventory;
+  readonly #largeSlots: LargeSlotFinder;
   onRefusedCertificate: (connection: number, reason: string) => void = () => {};
 
   constructor(
@@ -98,6 +100,7 @@ export class Control {
   ) {
     this.health = boot.health;
     this.#inventory = new Inventory(boot.self.number, arena.slotsPerSegment, native);
+    this.#largeSlots = new LargeSlotFinder(arena, native);
   }
 
   /** Notes which copies are out of sync. Call this every two seconds or so. */
@@ -278,6 +281,7 @@ export class Control {
       refusedCommands: this.arena.refusedCommands(false).filter(isRecent),
       ...this.#slotCounts(),
       ...this.#inventory.read(this.#topology, stats),
+      largeSlots: this.#largeSlots.find(stats).slots,
       ...stats,
     };
   }

@@ -1,10 +1,15 @@
-/** Answers `usage` and `causes`: this node's items and reads by the shapes of their keys. src/usage/ adds them up. */
+/**
+ * Answers `usage` and `causes`: this node's items and reads by the shapes of their keys. src/usage/ adds them up.
+ * `hash-tag` gives only the part on large slots, which needs no walk.
+ */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
+import { withoutDatabase } from '../../../client/base/reserved.js';
 import { byteText } from '../../../protocol/index.js';
 import type { ItemSurvey, NativeUsage, OfId, PastReads } from '../../../store/index.js';
 import { monotonicMs } from '../../../system/clock.js';
 import { LARGEST_MAX, type NodeUsage } from '../../../usage/report.js';
+import { LargeSlotFinder } from '../large-slots.js';
 import { type Answerer, type InspectionParts, listOf, Prefixes, visibleOf } from './question.js';
 
 /** Entries of the index that a walk reads. The largest values need all of them. */
@@ -17,6 +22,8 @@ const STEPS_BETWEEN_RESTS = 4;
 /** More pieces do not fit into a shape. */
 const PIECES_MAX = 64;
 const PIECE_BYTES_MAX = 65_535;
+/** Enough to recognise a hash tag in a finding. */
+const TAG_BYTES_SHOWN = 120;
 const NO_ITEMS = [0, 0, 0, 0, 0] as const;
 
 const UsageQuestion = z.object({
@@ -30,7 +37,16 @@ const CausesQuestion = z.object({ misses: z.base64() });
 export function usageAnswerers(parts: InspectionParts): Record<string, Answerer> {
   const { native, arena, startedAtMs } = parts;
   const walks = new Walks(parts);
+  const finder = new LargeSlotFinder(arena, native);
+  const largeSlotsFor = (visible: readonly string[]): Pick<NodeUsage, 'largeSlots' | 'largestTag'> => {
+    const { slots, tag } = finder.find(arena.stats());
+    const key = byteText(withoutDatabase(Buffer.from(tag?.key ?? '', 'latin1')));
+    if (tag === undefined || !visible.some((prefix) => key.startsWith(prefix))) return { largeSlots: slots };
+    const rest = tag.text.length > TAG_BYTES_SHOWN ? '...' : '';
+    return { largeSlots: slots, largestTag: tag.text.slice(0, TAG_BYTES_SHOWN) + rest };
+  };
   return {
+    'hash-tag': (_, rights) => largeSlotsFor(visibleOf([''], rights)),
     async usage(content, rights): Promise<NodeUsage> {
       const { prefixes, pattern, largest, isQuick } = UsageQuestion.parse(content);
       const visible = visibleOf(prefixes, rights);
@@ -51,6 +67,7 @@ export function usageAnswerers(parts: InspectionParts): Record<string, Answerer>
         quotas,
         hasQuotas: all.length > 0,
         isPartial: !visible.includes(''),
+        ...largeSlotsFor(visible),
         stats: arena.stats(),
         uptimeMs: Math.round(monotonicMs() - startedAtMs),
       };
