@@ -91,6 +91,7 @@ async function play(world: World, plot: Plot, random: Random): Promise<Caller[]>
       hindrance?.(drawStage());
     }
     faults.heal();
+    endDelaysBetweenNodes(world);
   } else {
     const stage = drawStage();
     await wait(OUTAGE_MS.before);
@@ -108,6 +109,12 @@ async function play(world: World, plot: Plot, random: Random): Promise<Caller[]>
   work.stop();
   await settle(world, work);
   return callers;
+}
+
+/** A node with two such links is slow, and rightly stays demoted. */
+function endDelaysBetweenNodes({ nodes, network }: World): void {
+  const directions = nodes.flatMap((one) => nodes.map((other) => network.direction(one.name, other.name)));
+  for (const direction of directions) direction.delayMs = Math.min(direction.delayMs, ...LINK_DELAYS_MS);
 }
 
 function varyLinks({ nodes, network }: World, hosts: readonly string[], random: Random): void {
