@@ -7,6 +7,7 @@ import type { ConnectionOptions, SecureContext, SecureContextOptions } from 'nod
 import { reasonOf } from '../../protocol/index.js';
 import { checkOptions } from '../base/arguments.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
+import { ownFirst, whyRefused } from './own-certificate.js';
 
 /** PEM: text, or a file's content. */
 export type Pem = string | Uint8Array;
@@ -66,6 +67,8 @@ const hasGetters = (options: true | TlsOptions): boolean =>
 interface Prepared {
   /** Identifies the context. Making one from a large bundle takes many milliseconds. */
   readonly pems: string;
+  /** The own certificate comes first. Empty without one. */
+  readonly chain: string;
   readonly options: ConnectionOptions & { readonly secureContext: SecureContext };
 }
 
@@ -98,19 +101,31 @@ function prepare(read: () => TlsOptions, last?: Prepared): Prepared {
     const { ca, cert, key, servername, checkServerIdentity, rejectUnauthorized = true } = given;
     checkPems({ ca, cert, key });
     const pems = JSON.stringify([ca, cert, key].map((some) => some && [some].flat().map(textOf)));
+    const chain = pems === last?.pems ? last.chain : chainOf({ cert, key }, last);
     // OpenSSL otherwise trusts only roots, and cert-manager's ca.crt may hold an intermediate authority alone.
-    const context = { ca, cert, key, allowPartialTrustChain: Boolean(ca) } as SecureContextOptions;
+    const context = { ca, cert: chain || cert, key, allowPartialTrustChain: Boolean(ca) } as SecureContextOptions;
     const options = {
       secureContext: pems === last?.pems ? last.options.secureContext : tls().createSecureContext(context),
       rejectUnauthorized,
       ...(servername !== undefined && { servername }),
       ...(checkServerIdentity !== undefined && { checkServerIdentity }),
     };
-    return { pems, options };
+    return { pems, chain, options };
   } catch (cause) {
     if (cause instanceof HengeError) throw cause;
+    if (reasonOf(cause).includes('key values mismatch')) throw wrongArgument('tls.key is not the key of tls.cert');
     throw new HengeError('INVALID_ARGUMENT', `tls: ${cause instanceof Error ? cause.message : cause}`, { cause });
   }
+}
+
+/** Refuses to replace a certificate that may work by one that cannot. The first one passes: nodes may ask for none. */
+function chainOf({ cert, key }: TlsOptions, last: Prepared | undefined): string {
+  // node:tls also takes lists, with one chain for each key.
+  if (!cert || !key || Array.isArray(cert) || Array.isArray(key)) return '';
+  const chain = ownFirst(textOf(cert), textOf(key));
+  const why = last?.chain && whyRefused(last.chain) === undefined && whyRefused(chain);
+  if (why) throw wrongArgument(`tls.cert ${why}`);
+  return chain;
 }
 
 const textOf = (pem: Pem): string => Buffer.from(pem).toString();
@@ -133,6 +148,9 @@ export function tlsFailureOf(error: NodeJS.ErrnoException): string | undefined {
   if (code.includes('WRONG_VERSION'))
     return 'the node does not speak TLS (which needs --tls-cert), or no version that this client supports';
   if (code.includes('CERTIFICATE_REQUIRED')) return 'the node requires a client certificate (tls.cert and tls.key)';
+  if (code.includes('ALERT_UNSUPPORTED_CERTIFICATE')) {
+    return `the node refuses this client's certificate (tls.cert): it or its issuer lacks the usage "client auth"`;
+  }
   if (/ALERT_(UNKNOWN_CA|BAD_CERTIFICATE|CERTIFICATE_|DECRYPT_ERROR)/.test(code)) {
     return `the node refuses this client's certificate (tls.cert): ${code
       .replace(/.*ALERT_/, '')
