@@ -5,8 +5,11 @@
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { wrongArgument } from '../client/base/errors.js';
+import { FORWARD_MODES } from '../client/connection/forward-mode.js';
+import { dialOf } from '../client/connection/secure.js';
 import { locationOf } from '../client/connection/seeds.js';
 import type { ConnectOptions, TlsOptions } from '../client/index.js';
+import { parseAddressMap } from '../client/routing/address-map.js';
 import { readText } from './text-files.js';
 
 /** By the names of the commands' options. */
@@ -41,7 +44,8 @@ export function readVariables(): Variables {
 
 /**
  * Completes an adapter's options. An option or a part of the URL wins over its variable. Options that name another
- * cluster than the variables do get nothing from them.
+ * cluster than the variables do get nothing from them. A variable that cannot be used is ignored with a warning: it may
+ * be meant for commands, and adapters of older releases did not read it.
  * @throws HengeError INVALID_ARGUMENT
  */
 export function withVariables(options: ConnectOptions): ConnectOptions {
@@ -50,7 +54,8 @@ export function withVariables(options: ConnectOptions): ConnectOptions {
   if (named !== undefined && ![variables.url, variables.seeds].includes(String(named).trim())) return options;
   const seeds = named ?? variables.url ?? variables.seeds;
   const inUrl = seeds === undefined ? undefined : locationOf(seeds);
-  const user = options.user ?? inUrl?.user ?? variables.user;
+  const user =
+    options.user ?? inUrl?.user ?? usable(VARIABLES.user, () => userOf(variables, options.password ?? inUrl?.password));
   const password = options.password ?? inUrl?.password ?? (user === undefined ? undefined : variables.password);
   if (user !== undefined && password === undefined) {
     throw wrongArgument(`user and password must be given together, and ${VARIABLES.password} is not set`);
@@ -60,11 +65,53 @@ export function withVariables(options: ConnectOptions): ConnectOptions {
     ...(named === undefined && { seeds }),
     user,
     password,
-    tls: options.tls === undefined || options.tls === true ? (tlsOf(variables) ?? options.tls) : options.tls,
-    // The client checks the value.
-    forward: options.forward ?? inUrl?.forward ?? (variables.forward as ConnectOptions['forward']),
-    addressMap: options.addressMap ?? addressMapOf(variables.addressMap, VARIABLES.addressMap),
+    tls: options.tls === undefined || options.tls === true ? (usableTls(variables) ?? options.tls) : options.tls,
+    forward: options.forward ?? inUrl?.forward ?? usable(VARIABLES.forward, () => forwardOf(variables)),
+    addressMap: options.addressMap ?? usable(VARIABLES.addressMap, () => checkedMap(variables)),
   };
+}
+
+/** An app has many adapters, and they read the same variables. */
+const warned = new Set<string>();
+
+function usable<T>(variable: string, read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    const message = `Henge ignores ${variable}: ${(error as Error).message}`;
+    if (!warned.has(message)) process.emitWarning(message, { code: 'HENGE_BAD_SETTINGS' });
+    warned.add(message);
+    return undefined;
+  }
+}
+
+function userOf({ user, password }: Variables, given: string | undefined): string | undefined {
+  if (user !== undefined && !(given ?? password)) throw wrongArgument(`${VARIABLES.password} is not set`);
+  return user;
+}
+
+function forwardOf({ forward }: Variables): ConnectOptions['forward'] {
+  const mode = FORWARD_MODES.find((one) => one === forward);
+  if (mode !== forward) throw wrongArgument(`forward must be one of ${FORWARD_MODES.join(', ')}`);
+  return mode;
+}
+
+function checkedMap({ addressMap }: Variables): ConnectOptions['addressMap'] {
+  const map = addressMapOf(addressMap, VARIABLES.addressMap);
+  return map && parseAddressMap(map);
+}
+
+/** The authority and the client's certificate count apart, so TLS stays on if either can be used. */
+function usableTls({ tlsCa, tlsCert, tlsKey, tlsName }: Variables): (() => TlsOptions) | undefined {
+  const checked = (given: Variables) => () => {
+    const read = tlsOf(given);
+    dialOf(read);
+    return read;
+  };
+  const trust = usable(VARIABLES.tlsCa, checked({ tlsCa }));
+  const own = usable(`${VARIABLES.tlsCert} and ${VARIABLES.tlsKey}`, checked({ tlsCert, tlsKey }));
+  if ((trust ?? own ?? tlsName) === undefined) return undefined;
+  return () => ({ ...own?.(), ca: trust?.().ca, servername: tlsName });
 }
 
 /** Reads FROM=TO,... `source` is its name in messages. @throws HengeError INVALID_ARGUMENT */

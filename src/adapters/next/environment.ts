@@ -1,7 +1,7 @@
 /** Reads the settings from environment variables. */
 import { Henge, type Keyspace } from '../../index.js';
 import { reasonOf } from '../../protocol/failure.js';
-import { readVariables, VARIABLES, withVariables } from '../../system/environment.js';
+import { readPem, readVariables, VARIABLES, withVariables } from '../../system/environment.js';
 import type { Log } from './log.js';
 
 /** A render blocks the event loop, and an entry may have many megabytes: the client's default is too short. */
@@ -23,6 +23,8 @@ export function connect(log: Log): Keyspace | undefined {
     return undefined;
   }
   try {
+    // This adapter has always read the authority, and never connects without it.
+    if (variables.tlsCa !== undefined) readPem(variables.tlsCa);
     const options = withVariables({
       name: `next-${process.pid}`,
       deadlineMs: DEADLINE_MS,
