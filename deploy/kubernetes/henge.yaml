@@ -278,7 +278,8 @@ spec:
                     }
                     
                     function henge(...words) {
-                      const child = spawn('henge', words, { env: { ...env, ...login() } });
+                      // The pod stops in any case, so it needs its turn. Its successor may get other files. An older image knows no flag.
+                      const child = spawn('henge', words, { env: { ...env, HENGE_IGNORE_FILES: '1', ...login() } });
                       const all = Promise.all([once(child, 'exit'), text(child.stdout), text(child.stderr)]);
                       const ended = all.then(([[status], stdout, stderr]) => {
                         if (status === 1 && stdout === '') secretIndex++;

@@ -102,6 +102,13 @@ groups:
         annotations:
           summary: 'the {{ $labels.certificate }} certificate of {{ $labels.instance }} has expired, or expires within 14 days'
           runbook: docs/operating/monitoring.md#alerts
+      - alert: HengeFileRefused
+        expr: henge_file_refused == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'the {{ $labels.file }} file of {{ $labels.instance }} is refused; repair it before a restart'
+          runbook: docs/operating/monitoring.md#alerts
       - alert: HengeMemberAway
         expr: max by (job, cluster, namespace, service) (henge_members{state="away"}) > 0
         for: 1m

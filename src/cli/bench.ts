@@ -13,6 +13,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { renderHtml } from '../bench/html/index.js';
 import { printable, type Report } from '../bench/report/index.js';
 import { PRESET_NAMES, PRESETS, presetText } from '../bench/workload/index.js';
+import { printableLine } from '../formats/printable.js';
 import { parseDuration as parseTime } from '../formats/units.js';
 import { reportOf } from './bench/cluster-report.js';
 import { IN_FLIGHT_CLOSED, IN_FLIGHT_OPEN, jobOf, KEYS, NAMESPACE, type Options } from './bench/job.js';
@@ -131,7 +132,9 @@ async function bench(options: Options): Promise<void> {
   const failed = measured.result.failed - summary.unstarted;
   const problems = [
     ...(failed > 0 ? [`${count(failed)} of ${count(summary.operations)} operations failed.`] : []),
-    ...(isClean ? [] : [`The keys that begin with ${job.prefix} could not be deleted. They expire by themselves.`]),
+    ...(isClean
+      ? []
+      : [printableLine(`The keys that begin with ${job.prefix} could not be deleted. They expire by themselves.`)]),
   ];
   if (problems.length > 0) throw new Failure(problems.join(' '));
 }

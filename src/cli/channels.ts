@@ -80,7 +80,7 @@ export function patternHint(channel: string): string | undefined {
 async function subscribe(channel: string, options: SubscribeOptions): Promise<void> {
   const hint = patternHint(channel);
   if (options.prefix && !options.quiet) parsePrefix(channel);
-  else if (hint !== undefined && !options.quiet) process.stderr.write(hint);
+  else if (hint !== undefined && !options.quiet) process.stderr.write(harmless(hint));
   await withKeyspace(options, async (cluster) => {
     using interruption = new Interruption();
     const { signal } = interruption;

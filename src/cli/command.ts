@@ -9,7 +9,7 @@ import { existsSync } from 'node:fs';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { FORWARD_MODES, type ForwardMode } from '../client/connection/forward-mode.js';
 import { locationOf } from '../client/connection/seeds.js';
-import { printableOutput } from '../formats/printable.js';
+import { harmless, printableOutput } from '../formats/printable.js';
 import { parseSize, parseDuration as parseTime, sizeAdvice, ungrouped } from '../formats/units.js';
 import { RF_MAX } from '../ring/index.js';
 import { readVariables, VARIABLES, type Variables, variableValue } from '../system/environment.js';
@@ -42,12 +42,18 @@ export class Interruption extends AbortController implements Disposable {
   }
 }
 
+/** Colours pass, so keys and names in `text` need `printableLine`. */
 export function print(text: string): void {
   process.stdout.write(`${printableOutput(text)}\n`);
 }
 
+/** Writes a line to standard error. */
+export function printNote(text: string): void {
+  process.stderr.write(`${harmless(text)}\n`);
+}
+
 export function warn(text: string): void {
-  process.stderr.write(`Warning: ${text}.\n`);
+  printNote(`Warning: ${text}.`);
 }
 
 export function printResult({ json, quiet }: OutputOptions, value: unknown, text: string): void {
@@ -84,6 +90,8 @@ export interface ClusterOptions extends OutputOptions {
   readonly user?: string;
   /** From a URL, or from the cluster's secret. */
   readonly password?: string;
+  /** What to say if a password from the cluster's secret is refused. */
+  readonly secretHint?: string;
   /** The configuration file of this machine's node. */
   readonly config?: string;
   /** Any certificate of the cluster's authority will do, as between nodes. */
@@ -207,7 +215,7 @@ export function parseDuration(text: string): number {
 
 export function warnOfBareNumber(text: string, meaning: string, unit: string): void {
   const advice = `A number without a unit is deprecated: write ${text}${unit}.`;
-  process.stderr.write(`Warning: ${text} is read as ${meaning}. ${advice}\n`);
+  printNote(`Warning: ${text} is read as ${meaning}. ${advice}`);
 }
 
 /** `100`, `4k`, `16MiB`, `1g`: bytes, in powers of 1,024. Above 0. */

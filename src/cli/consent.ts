@@ -1,10 +1,10 @@
 /** Shows the warnings before a change, and asks a person whether items may be dropped. Scripts are never asked. */
 import { createInterface } from 'node:readline';
 import type { ChangeWarning } from '../cluster/index.js';
-import { Failure } from './command.js';
+import { Failure, printNote } from './command.js';
 
 export function printWarnings(warnings: readonly ChangeWarning[]): void {
-  for (const { text } of warnings) process.stderr.write(`Warning: ${text}.\n`);
+  for (const { text } of warnings) printNote(`Warning: ${text}.`);
 }
 
 /** @throws Failure unless the answer is yes */

@@ -10,6 +10,7 @@ import {
   Failure,
   jsonOption,
   parseDuration,
+  printNote,
   printResult,
   SLOW_NODE_DEADLINE,
   valueOption,
@@ -69,7 +70,7 @@ async function waitUntilDone(
     if (waitedMs > wait) throw new Failure(`${member} is not ${kind}d yet: ${why}. The request stays in force.`);
     if (waitedMs > SILENT_MS_MAX && why !== shown && !json) {
       shown = why;
-      process.stderr.write(`${member} waits: ${why}\n`);
+      printNote(`${member} waits: ${why}`);
     }
     await sleep(POLL_MS);
     const latest = await look(cluster, member);

@@ -17,8 +17,11 @@ import {
   NoGatewayError,
   openRegistry,
   parseRegistryLocation,
+  readUsers,
+  secretsInFile,
   silentLog,
 } from '../daemon/index.js';
+import { harmless } from '../formats/printable.js';
 import { droppedLines } from '../formats/wording.js';
 import { expiryWarnings, nodeExpiries } from '../status/expiries.js';
 import { UNWRITABLE } from '../status/health.js';
@@ -36,7 +39,7 @@ import { tellCluster } from './operator.js';
 import { progressLine } from './progress.js';
 import { examineRefusals } from './refused-commands.js';
 import { type AssessedCluster, assessCluster, CLOCK_ERROR_SHOWN_MS } from './report.js';
-import { withCluster } from './session.js';
+import { refusalIn, withCluster } from './session.js';
 import { bytes, type Colour, duration } from './terminal.js';
 import { versionsOf } from './versions.js';
 
@@ -81,7 +84,7 @@ async function doctor(options: Options): Promise<void> {
   const lines = findings.map(({ level, text, details = [], remedy }) => {
     const below = [...details.map((line) => `  ${line}`), ...(remedy === undefined ? [] : [remedy])];
     const advice = below.map((line) => `\n         ${line}`).join('');
-    return `${styleText(COLOURS[level], level.padEnd(7))}  ${text}${advice}`;
+    return `${styleText(COLOURS[level], level.padEnd(7))}  ${harmless(text + advice)}`;
   });
   printResult(options, findings, lines.join('\n'));
   const problems = findings.filter(({ level }) => level === 'problem').length;
@@ -128,6 +131,8 @@ const MACHINE: readonly ((config: Config) => Finding | Finding[] | Promise<Findi
     const remedy = 'Copy it to this machine, or correct the setting.';
     return missing.map((file) => ({ level: 'warning', text: `the settings name ${file}, which is missing`, remedy }));
   },
+  ({ users }) => examineFile(users, readUsers),
+  ({ secretFile }) => examineFile(secretFile, secretsInFile),
   async function registry(config) {
     const location = parseRegistryLocation(config.registry);
     if (location.kind === 'directory' && isUnmade(location.path)) {
@@ -150,6 +155,23 @@ const MACHINE: readonly ((config: Config) => Finding | Finding[] | Promise<Findi
     }
   },
 ];
+
+/** A missing file has a finding of its own. */
+async function examineFile(
+  file: string | undefined,
+  read: (file: string, warn: (text: string) => void) => unknown,
+): Promise<Finding[]> {
+  const findings: Finding[] = [];
+  try {
+    if (file && existsSync(file)) await read(file, (text) => findings.push({ level: 'warning', text }));
+    return findings;
+  } catch (error) {
+    const text = (error as Error).message;
+    // The node may run as another user.
+    if (text.includes('EACCES')) return [{ level: 'warning', text, remedy: 'Run henge doctor as root.' }];
+    return [{ level: 'problem', text, remedy: 'Repair it: a node cannot start with this file.' }];
+  }
+}
 
 /** Opening an empty folder fills it, and what root makes there would be closed to the folder's owner. */
 function isUnmade(folder: string): boolean {
@@ -250,10 +272,10 @@ const CLUSTER: readonly ((report: AssessedCluster) => readonly Finding[])[] = [
   },
 ];
 
-const forwardedFinding = (name: string, seed: string): Finding => ({
+const forwardedFinding = (name: string, seed: string, refusal: string | undefined): Finding => ({
   level: 'warning',
   text: `${name} answers only through ${seed}`,
-  remedy: 'If clients here should reach it directly, correct its --advertise or open its data port.',
+  remedy: refusal ?? 'If clients here should reach it directly, correct its --advertise or open its data port.',
 });
 
 /** Nobody sees the result of a change that no command waited for, such as that of --drain-on-stop. */
@@ -266,7 +288,7 @@ async function examineLastChange(cluster: Henge): Promise<Finding[]> {
 
 async function checkCluster(cluster: Henge): Promise<Finding[]> {
   const forwarded: Finding[] = [];
-  cluster.on('forwarding', (name, seed) => forwarded.push(forwardedFinding(name, seed)));
+  cluster.on('forwarding', (name, seed, cause) => forwarded.push(forwardedFinding(name, seed, refusalIn(cause))));
   const [report, dropped] = await Promise.all([assessCluster(cluster), examineLastChange(cluster)]);
   const summary = report.findings.find(({ code }) => code === 'redis-refused');
   const refusals = await examineRefusals(cluster, summary?.nodes ?? []);

@@ -16,6 +16,7 @@ import {
   parseBytes,
   parseCount,
   parseFactor,
+  printNote,
   printResult,
   UsageError,
   valueOption,
@@ -99,7 +100,7 @@ async function init(words: readonly string[], options: Options): Promise<void> {
 
     const summary = summaryOf(folder, change, passwords);
     printResult(options, summary, textOf(summary));
-    if (!options.json) for (const warning of summary.warnings) process.stderr.write(`Warning: ${warning}\n`);
+    if (!options.json) for (const warning of summary.warnings) printNote(`Warning: ${warning}`);
   } catch (error) {
     throw error instanceof ConfigError ? new UsageError(error.message) : error;
   }

@@ -56,9 +56,12 @@ function certificatesOf({ tlsCa, tlsCert, tlsKey }: Config) {
 
 async function loginOf({ users, secretFile, registry }: Config) {
   if (users === undefined) return undefined;
-  const [secret, previous] = await secretsAt(secretFile ?? registry);
+  const place = secretFile ?? registry;
+  const doubts = [`the password comes from the secret in ${place}, and the node runs with another secret`];
+  const [secret, previous] = await secretsAt(place, (doubt) => doubts.push(doubt));
+  const login = { ...ownCredentials(previous ?? secret), secretHint: doubts.join('; ') };
   // During a rotation this node accepts the previous secret, before its restart and after it. Others may not.
-  return previous === undefined ? ownCredentials(secret) : { ...ownCredentials(previous), forward: 'always' as const };
+  return previous === undefined ? login : { ...login, forward: 'always' as const };
 }
 
 /** For a machine whose own node is down. */

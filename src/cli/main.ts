@@ -50,7 +50,7 @@ async function main(given: readonly string[]): Promise<number> {
     .version(versionText({ version: VERSION, commit: COMMIT }), '-V, --version', 'print the version and the commit')
     // Commander quotes arguments that it does not know, and one of them may be a URL.
     .configureOutput({
-      outputError: (text, write) => write(text.replace(/(henge|redis|valkey)s?:\/\/\S+/gi, withoutPassword)),
+      outputError: (text, write) => write(harmless(text).replace(/(henge|redis|valkey)s?:\/\/\S+/gi, withoutPassword)),
     })
     .exitOverride()
     .showHelpAfterError('(henge help shows all commands, henge help COMMAND one of them)');

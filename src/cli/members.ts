@@ -15,6 +15,7 @@ import {
   parseDuration,
   parseNumber,
   print,
+  printNote,
   valueOption,
 } from './command.js';
 import { askForConsent, printWarnings } from './consent.js';
@@ -190,7 +191,7 @@ async function waitUntil(
   const { members, next } = await topologyOf(cluster);
   const missing = members.filter(({ state }) => state === 'away').map(({ name }) => name);
   const others = missing.filter((name) => !named.includes(name));
-  if (next === undefined && others.length > 0) process.stderr.write(`${whyItWaits(others)}\n`);
+  if (next === undefined && others.length > 0) printNote(whyItWaits(others));
   let latest: RebalanceStatus | undefined;
   let why: string | undefined;
   await watchProgress({

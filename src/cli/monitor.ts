@@ -6,7 +6,15 @@ import { type Command, InvalidArgumentError } from 'commander';
 import type { Henge } from '../client/index.js';
 import { count } from '../formats/wording.js';
 import { byteText } from '../protocol/index.js';
-import { type ClusterOptions, clusterCommand, Failure, Interruption, jsonOption, valueOption } from './command.js';
+import {
+  type ClusterOptions,
+  clusterCommand,
+  Failure,
+  Interruption,
+  jsonOption,
+  printNote,
+  valueOption,
+} from './command.js';
 import { parsePrefix } from './prefixes.js';
 import { requestText, silenceOf } from './requests/lines.js';
 import { type MonitorEvent, Poller } from './requests/poller.js';
@@ -70,7 +78,7 @@ async function printAll(events: readonly MonitorEvent[], { json }: Options, sign
   for (const event of events) {
     if (json && event.kind !== 'watching') output += `${JSON.stringify(event)}\n`;
     else if (event.kind === 'request') output += `${requestText(event)}\n`;
-    else process.stderr.write(`${noticeOf(event)}\n`);
+    else printNote(noticeOf(event));
   }
   if (output !== '' && !process.stdout.write(output)) await once(process.stdout, 'drain', { signal });
 }

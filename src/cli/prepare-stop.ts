@@ -3,7 +3,7 @@
  * decides (cluster/control/stop-turn.ts); this asks it again and again. Stopping is left to the service manager.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Henge, HengeError, Topology } from '../client/index.js';
 import type { StopAnswer, StopCommand, StopVerdict } from '../cluster/index.js';
 import { stopWarnings } from '../status/shrinking.js';
@@ -13,6 +13,7 @@ import {
   Failure,
   jsonOption,
   parseDuration,
+  printNote,
   printResult,
   quietOption,
   valueOption,
@@ -30,6 +31,7 @@ const CHECK_MS_MAX = 5_000;
 interface Options extends ClusterOptions {
   readonly wait: number;
   readonly hold: number;
+  readonly ignoreFiles?: boolean;
   readonly cancel?: boolean;
 }
 
@@ -42,6 +44,7 @@ export function define(command: Command): void {
     .argument('<node>')
     .addOption(valueOption('--wait <duration>', 'longest time to wait', parseDuration, '1h'))
     .addOption(valueOption('--hold <duration>', 'how long other nodes wait for this one to stop', parseDuration, '5m'))
+    .addOption(new Option('--ignore-files', 'do not check its users, secret and TLS files').env('HENGE_IGNORE_FILES'))
     .option('--cancel', 'give the turn back: the node does not stop after all')
     .addOption(jsonOption())
     .addOption(quietOption());
@@ -60,7 +63,7 @@ async function prepare(cluster: Henge, node: string, options: Options): Promise<
   for (let shown = ''; !verdict.mayStop && !isOverdue(verdict); verdict = await ask(cluster, node, options)) {
     if (verdict.code !== 'checking' && verdict.reason !== shown && !options.quiet && !options.json) {
       shown = verdict.reason;
-      process.stderr.write(`${node} waits: ${shown}\n`);
+      printNote(`${node} waits: ${shown}`);
     }
     await sleep(POLL_MS * (0.5 + Math.random()));
   }
@@ -105,7 +108,8 @@ const topologyOf = (cluster: Henge): Promise<Topology> => cluster.topology().cat
 
 /** A node that waits to join is not in the topology, but it may be the seed. */
 function tell(cluster: Henge, request: Pick<StopCommand, 'node' | 'action'>, options: Options, isMember = true) {
-  const command: StopCommand = { kind: 'stop', ...request, holdMs: options.hold };
+  const checksFiles = request.action === 'ask' && !options.ignoreFiles;
+  const command: StopCommand = { kind: 'stop', ...request, holdMs: options.hold, checksFiles };
   return cluster.operate(isMember ? request.node : '', command, options.deadline) as Promise<StopAnswer>;
 }
 

@@ -4,6 +4,7 @@
  */
 import { styleText } from 'node:util';
 import type { Command } from 'commander';
+import { printableLine } from '../formats/printable.js';
 import { type ClusterOptions, clusterCommand, jsonOption, printResult } from './command.js';
 import { type RingReport, readRing, whereIs } from './report.js';
 import { withCluster } from './session.js';
@@ -80,6 +81,6 @@ function mostFrequent(indexes: Uint16Array, kinds: number): number {
 async function where(keys: readonly string[], options: ClusterOptions): Promise<void> {
   const places = await withCluster(options, (cluster) => whereIs(cluster, keys));
   const columns = [{ title: 'key' }, ...numbers('slot'), { title: 'node' }, { title: 'address' }];
-  const rows = places.map(({ key, slot, node, address }) => [key, String(slot), node, address]);
+  const rows = places.map(({ key, slot, node, address }) => [printableLine(key), String(slot), node, address]);
   printResult(options, places, table(columns, rows).join('\n'));
 }

@@ -1,7 +1,7 @@
 /** `henge serve`: runs a node until it is told to stop. */
 import { type Command, Option } from 'commander';
 import { ConfigError, describeConfig, flagOf, loadConfig, OPTIONS, runNode } from '../daemon/index.js';
-import { examples, UsageError } from './command.js';
+import { examples, printNote, UsageError } from './command.js';
 
 export function define(command: Command): void {
   for (const { name, argument, help } of OPTIONS) {
@@ -29,7 +29,7 @@ async function serve(flags: Readonly<Record<string, unknown>>): Promise<void> {
   try {
     if (flags.printConfig !== true) return await runNode(input);
     const loaded = loadConfig(input);
-    for (const warning of loaded.warnings) process.stderr.write(`warning: ${warning}\n`);
+    for (const warning of loaded.warnings) printNote(`warning: ${warning}`);
     process.stdout.write(describeConfig(loaded));
   } catch (error) {
     throw error instanceof ConfigError ? new UsageError(error.message) : error;

@@ -5,10 +5,10 @@
  */
 
 import type { ConnectOptions, Henge, HengeError } from '../client/index.js';
-import { printableOutput } from '../formats/printable.js';
+import { pastedMarkIn } from '../formats/pasted.js';
 import { reasonOf } from '../protocol/failure.js';
 import { addressMapOf, readPem, readVariables, tlsOf } from '../system/environment.js';
-import { type ClusterOptions, Failure, UsageError } from './command.js';
+import { type ClusterOptions, Failure, printNote, UsageError } from './command.js';
 
 /** Runs `work` with a client, closes the client, and returns the result of `work`. Throws Failure or UsageError. */
 export async function withCluster<T>(
@@ -36,16 +36,34 @@ export async function withCluster<T>(
   } catch (error) {
     if (!(error instanceof HengeError)) throw error;
     if (cluster === undefined && options.whyNotLocal !== undefined) {
-      process.stderr.write(printableOutput(`Note: this machine's node cannot be used: ${options.whyNotLocal}\n`));
+      printNote(`Note: this machine's node cannot be used: ${options.whyNotLocal}`);
     }
+    const hint = reasonOf(error.cause ?? error).includes('the password is wrong') && loginHint(options);
+    if (hint) printNote(`Note: ${hint}.`);
     throw cluster !== undefined && isAboutMember(error) ? new Failure(withStatus(error)) : explained(error, options);
   } finally {
     await cluster?.close();
   }
 }
 
-function noteForwarding(nodeName: string, seed: string): void {
-  process.stderr.write(`Note: node ${nodeName} is out of reach from here, so ${seed} forwards to it.\n`);
+/** The reason, if a node was reached and the handshake failed. */
+export const refusalIn = (cause: HengeError | undefined): string | undefined =>
+  cause?.code === 'PROTOCOL' ? asTyped(reasonOf(cause)) : undefined;
+
+function noteForwarding(nodeName: string, seed: string, cause?: HengeError): void {
+  const refusal = refusalIn(cause);
+  const why = refusal === undefined ? 'is out of reach from here' : `cannot be used directly (${refusal})`;
+  printNote(`Note: node ${nodeName} ${why}, so ${seed} forwards to it.`);
+}
+
+function loginHint({ secretHint, password }: ClusterOptions): string | undefined {
+  if (secretHint !== undefined) return secretHint;
+  const given = password ?? readVariables().password ?? '';
+  const edge = given === given.trim() ? undefined : 'a line end or a space at its edge';
+  const mark = edge ?? (/^["'].*["']$/.test(given) ? 'a quote at each end' : pastedMarkIn(given));
+  return (
+    mark && `${password === undefined ? 'HENGE_PASSWORD' : 'the password'} has ${mark}, which counts as a part of it`
+  );
 }
 
 /** The password has no flag of its own, because everybody on the machine can read command lines. */

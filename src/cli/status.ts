@@ -2,6 +2,7 @@
 import { styleText } from 'node:util';
 import { type Command, Option } from 'commander';
 import type { LoadShares } from '../cluster/index.js';
+import { printableLine } from '../formats/printable.js';
 import { versionText } from '../formats/wording.js';
 import type { ClusterFinding } from '../status/assessment.js';
 import type { RegionsStatus } from '../status/regions.js';
@@ -183,7 +184,7 @@ function row(node: AssessedNode, index: number): string[] {
   return [
     styleText(nodeColour(index), node.name),
     node.address,
-    node.zone === '' ? '–' : node.zone,
+    node.zone === '' ? '–' : printableLine(node.zone),
     String(node.weight),
     conditionText(node),
     count(node.slots),

@@ -5,8 +5,8 @@ import { ConfigRecord } from '../cluster/index.js';
 import { ConfigError, openRegistry, type Secrets, secretsIn, secretsInFile } from '../daemon/index.js';
 
 /** The secret in a file, or the one that the folder registry `dir:PATH` keeps. @throws ConfigError */
-export async function secretsAt(place: string): Promise<Secrets> {
-  if (!place.startsWith('dir:')) return secretsInFile(place);
+export async function secretsAt(place: string, warn?: (message: string) => void): Promise<Secrets> {
+  if (!place.startsWith('dir:')) return secretsInFile(place, warn);
   // Opening any other folder would make a registry of it.
   if (!existsSync(join(place.slice('dir:'.length), '.nodes')))
     throw new ConfigError(`There is no cluster in ${place}.`);

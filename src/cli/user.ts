@@ -16,7 +16,7 @@ import {
   withNextPassword,
   writeUsers,
 } from '../daemon/index.js';
-import { harmless } from '../formats/printable.js';
+import { visibly } from '../formats/pasted.js';
 import { examples, Failure, print, UsageError, warn } from './command.js';
 import { parsePrefixes } from './prefixes.js';
 
@@ -86,8 +86,7 @@ const isWider = (now: User, before: User): boolean =>
   now.roles.some((role) => !before.roles.includes(role)) ||
   now.prefixes.some((prefix) => !before.prefixes.some((old) => prefix.startsWith(old)));
 
-const keysText = ({ prefixes }: User): string =>
-  prefixes.includes('') ? 'all keys' : prefixes.map((prefix) => `${harmless(prefix)}*`).join(' ');
+const keysText = ({ prefixes }: User): string => (prefixes.includes('') ? 'all keys' : prefixes.map(visibly).join(' '));
 
 const rightsText = (user: User): string => `${user.roles.join(' ')} on ${keysText(user) || 'no key'}`;
 
@@ -103,7 +102,7 @@ function rotate(name: string, { file, again }: Options): void {
   save(file, { ...users, [name]: user });
   print(password);
   process.stderr.write(
-    `Both passwords work on nodes that have this file; nodes up to 0.4.0 accept only the old one.\n` +
+    `Both passwords work on nodes that have this file; older nodes accept only the old one.\n` +
       `When all apps use the new one, run henge user finish ${name}.\n`,
   );
 }

@@ -86,6 +86,8 @@ export const StopCommand = z.object({
   node: z.string(),
   action: z.enum(['ask', 'cancel', 'look']),
   holdMs: z.number().min(0),
+  /** No turn is given while the node could not start again with its files. Older nodes ignore this. */
+  checksFiles: z.boolean().optional(),
 });
 export type StopCommand = Readonly<z.infer<typeof StopCommand>>;
 

@@ -74,6 +74,7 @@ export interface MemberStats extends Partial<Holdings>, Partial<PeerFigures>, Sh
   readonly hiddenSlots?: number;
   readonly takingOverSlots?: number;
   readonly awaitingSlots?: number;
+  readonly usersFingerprint?: string;
   readonly losses?: LossSummary;
   readonly refusedCommands?: readonly RefusedCommand[];
 }
@@ -97,6 +98,7 @@ export interface ClusterFinding {
     | 'node-warning'
     | 'redis-refused'
     | 'quotas-ignored'
+    | 'users-differ'
     | SlownessFinding['code']
     | ShareFinding['code']
     | RegionWarning['code'];
@@ -170,6 +172,7 @@ export function assess(
     ...shareFindings(topology, new Map(nodes.flatMap(({ name, stats }) => (stats ? [[name, stats]] : [])))),
     ...refusalFindings(nodes),
     ...quotaFindings(nodes),
+    ...usersFindings(nodes),
     ...ofRegions.map(({ code, text, remedy }): ClusterFinding => ({ level: 'warning', code, nodes: [], text, remedy })),
   ].sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
   const members = nodes.map((node) => ({
@@ -371,6 +374,17 @@ function registryFindings(nodes: readonly Node[]): ClusterFinding[] {
   const text = `${names.join(', ')}: ${warningOf(refused[0])}`;
   const remedy = "Check the registry's free space and the nodes' rights there. Stop no node until then.";
   return [{ level: 'problem', code: 'registry-unwritable', nodes: names, text, remedy }];
+}
+
+function usersFindings(nodes: readonly Node[]): ClusterFinding[] {
+  const fingerprints = [...new Set(nodes.flatMap(({ stats }) => stats?.usersFingerprint ?? []))];
+  if (fingerprints.length < 2) return [];
+  const groups = fingerprints.map((one) =>
+    nodes.flatMap(({ name, stats }) => (stats?.usersFingerprint === one ? name : [])),
+  );
+  const text = `users or passwords differ between nodes: ${groups.map((names) => names.join(', ')).join(' versus ')}`;
+  const remedy = 'Copy the newest users file to all nodes.';
+  return [{ level: 'warning', code: 'users-differ', nodes: groups.flat(), text, remedy }];
 }
 
 function doubtFindings(nodes: readonly Node[]): ClusterFinding[] {

@@ -54,8 +54,18 @@ export interface NodeFacts {
   /** A sentence for each certificate that expires soon (expiries.ts). */
   readonly expiring?: readonly string[];
   readonly losses?: LossSummary | undefined;
+  readonly files?: FileFacts;
   readonly quotas?: QuotaFacts;
   readonly peers?: PeerFigures;
+}
+
+export interface FileFacts {
+  /** Why a start would fail with the present `--users`. */
+  whyUsersRefused?: string | undefined;
+  /** The same for `--secret-file`. */
+  whySecretRefused?: string | undefined;
+  /** Of the users in force. */
+  usersFingerprint?: string;
 }
 
 export interface QuotaFacts {
@@ -83,6 +93,8 @@ export interface HealthReport {
   readonly isCoordinator: boolean;
   /** The losses of the whole cluster. Absent if it never lost a write. */
   readonly losses?: LossSummary;
+  /** Absent without users. */
+  readonly usersFingerprint?: string;
   /** Absent while the node starts. */
   readonly peers?: PeerFigures;
 }
@@ -173,6 +185,14 @@ const WARNINGS: Rules = {
     ({ certificate }) => `new connections between nodes fail, so restart none: ${certificate?.whyUnfit}`,
     ({ certificate }) => certificate?.whyUnfit !== undefined,
   ],
+  'users-file': [
+    ({ files }) => `the old users stay, and a restart would fail: ${files?.whyUsersRefused}`,
+    ({ files }) => files?.whyUsersRefused !== undefined,
+  ],
+  'secret-file': [
+    ({ files }) => `a restart would fail: ${files?.whySecretRefused}`,
+    ({ files }) => files?.whySecretRefused !== undefined,
+  ],
   'certificate-expiring': [({ expiring = [] }) => expiring.join('; '), ({ expiring = [] }) => expiring.length > 0],
   'scripts-differ': [
     ({ membersWithoutScripts = [] }) =>
@@ -219,12 +239,13 @@ export function examine(facts: NodeFacts): HealthReport {
       .filter(([, [, holds]]) => holds(facts))
       .map(([code, [text]]) => ({ code, text: typeof text === 'string' ? text : text(facts) }));
   const failing = (facts.failing ?? []).map((code) => ({ code, text: FAILING_CALLS[code].text }));
-  const { isCoordinator, losses, peers } = facts;
+  const { isCoordinator, losses, peers, files: { usersFingerprint } = {} } = facts;
   return {
     reasons: found(REASONS),
     warnings: [...failing, ...found(WARNINGS)],
     isCoordinator,
     ...(losses && { losses }),
+    ...(usersFingerprint && { usersFingerprint }),
     ...(peers && { peers }),
   };
 }

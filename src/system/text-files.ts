@@ -21,6 +21,16 @@ export function readWatched(path: string, bytesMax: number): Buffer {
   return readBounded(path, bytesMax);
 }
 
+/** Changes when the file is written, replaced or removed, or gets other permissions. */
+export function stampOf(path: string): string {
+  try {
+    const { ino, ctimeNs, size } = statSync(path, { bigint: true });
+    return `${ino} ${ctimeNs} ${size}`;
+  } catch {
+    return 'unreadable';
+  }
+}
+
 /** Counts while it reads, since a pipe has no size. @throws Error */
 function readBounded(path: string, bytesMax = FILE_BYTES_MAX): Buffer {
   const descriptor = openSync(path, 'r');

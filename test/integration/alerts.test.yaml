@@ -324,3 +324,10 @@ tests:
       - { eval_time: 9m, expr: *firing, exp_samples: &gone [{ labels: '{alertname="HengeClusterGone"}', value: 1 }] }
       - { eval_time: 110m, expr: *firing, exp_samples: *gone }
       - { eval_time: 125m, expr: *firing, exp_samples: [] }
+  - name: a file stays refused
+    interval: 1m
+    input_series:
+      - { series: 'henge_file_refused{file="users"}', values: 1x9 }
+    promql_expr_test:
+      - { eval_time: 3m, expr: *firing, exp_samples: [] }
+      - { eval_time: 7m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeFileRefused"}', value: 1 }] }

@@ -1,7 +1,7 @@
 /** Passwords and certificates that change while nodes run. */
 // @module-tag slow
 import { once } from 'node:events';
-import { chmodSync, copyFileSync, readFileSync, statSync } from 'node:fs';
+import { chmodSync, copyFileSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
@@ -112,4 +112,71 @@ test('a node names the members that refuse its new authority, until they have it
   install('b', next);
   await health().not.toContain('certificate');
   expect((await fetch(`${http}/v1/cache/key`)).status).toBe(404);
+});
+
+test('files that would not survive a restart show in status, metrics and prepare-stop', LONG, async () => {
+  using folder = scratch();
+  const [users, secret] = [`${folder.path}/users.json`, `${folder.path}/own-secret`];
+  const authority = new TestAuthority(folder.path);
+  const issue = (...hosts: string[]) => authority.issue('a', { hosts: ['henge', ...hosts] });
+  const own = issue('127.0.0.1');
+  const password = await passwordOf(users, 'add app --role admin');
+  copyFileSync(users, `${users}.good`);
+  writeFileSync(secret, 'the secret of this cluster');
+  const words = ['--name=a', '--workers=1', `--users=${users}`, `--secret-file=${secret}`, ...authority.wordsFor(own)];
+  await using node = await TestDaemon.start(folder.path, ...words);
+  const env = { HENGE_URL: `henge://app:${password}@${node.address}`, HENGE_TLS_CA: authority.file };
+  const run = async (line: string, more = {}) =>
+    (await henge([...line.split(' '), '--deadline=9s'], { ...env, ...more })).stdout;
+  const verdict = async (more = {}) => JSON.parse(await run('prepare-stop a --wait=1ms --json', more));
+  for (const [damage, cause] of [
+    [() => issue(), 'no longer names 127.0.0.1'],
+    [() => rmSync(own.key), 'a.key cannot be read'],
+    [() => writeFileSync(secret, 'the secret of another cluster'), 'not the secret of the cluster'],
+    [() => writeFileSync(users, 'confidential'), 'users.json cannot be used (henge user list says why)'],
+  ] as const) {
+    damage();
+    expect(await verdict()).toMatchObject({
+      mayStop: false,
+      code: 'bad-files',
+      reason: expect.stringContaining(cause),
+    });
+  }
+  expect(await verdict({ HENGE_IGNORE_FILES: '1' })).toMatchObject({ mayStop: true });
+  await expect.poll(() => run('status'), SOON).toMatch(/TLS files.*users file.*--secret-file/s);
+  expect(await run('doctor --machine-only', { HENGE_USERS: users })).toMatch(/problem.*users.json cannot be used/);
+  const metrics = await fetch(`${node.http}/metrics`, {
+    headers: { authorization: `Basic ${btoa(`app:${password}`)}` },
+  });
+  expect((await metrics.text()).match(/^henge_file_refused.* 1$/gm)).toHaveLength(3);
+
+  issue('127.0.0.1');
+  writeFileSync(secret, 'the next secret of this cluster\nprevious-secret: the secret of this cluster');
+  copyFileSync(`${users}.good`, users);
+  expect(await verdict()).toMatchObject({ mayStop: true });
+});
+
+test('status names nodes whose users differ, and the one that refuses the password', LONG, async () => {
+  using folder = scratch();
+  const [a, b] = [`${folder.path}/a.json`, `${folder.path}/b.json`];
+  const env = { HENGE_USER: 'app', HENGE_PASSWORD: await passwordOf(a, 'add app --role admin read') };
+  const fresh = { ...env, HENGE_PASSWORD: await passwordOf(a, 'rotate app') };
+  copyFileSync(a, b);
+  await user(b, 'finish app');
+  await using first = await TestDaemon.start(folder.path, '--name=a', '--workers=1', `--users=${a}`);
+  await using _second = await TestDaemon.start(folder.path, '--name=b', '--workers=1', `--users=${b}`);
+  const status = (login: typeof env) =>
+    expect.poll(async () => JSON.stringify(await henge(['status', '-s', first.address], login)), SOON);
+  await status(fresh).toContain('differ between nodes: a versus b');
+  await status(env).toMatch(/node b cannot be used directly .*password is wrong/);
+  await user(a, 'finish app');
+  await status(fresh).not.toContain('differ');
+});
+
+test('a misspelt key of a users file is not blamed on a quote elsewhere', LONG, async () => {
+  using folder = scratch();
+  const file = `${folder.path}/users.json`;
+  await user(file, 'add app --prefix “shop:”');
+  writeFileSync(file, readFileSync(file, 'utf8').replace('prefixes', 'prefix'));
+  expect((await user(file, 'list')).stderr).toMatch(/cannot be used: .*app.prefixes/s);
 });

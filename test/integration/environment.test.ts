@@ -9,7 +9,7 @@ import { Log } from '../../src/adapters/next/log.js';
 import { Henge } from '../../src/client/index.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { withVariables } from '../../src/system/environment.js';
-import { TestAuthority } from '../support/certificates.js';
+import { pemOf, TestAuthority } from '../support/certificates.js';
 import { TestDaemon } from '../support/daemon.js';
 
 const folder = scratch();
@@ -79,14 +79,18 @@ test('options and the URL win over variables, and another cluster gets none', ()
 
 test.each([
   [{ HENGE_TLS_CA: '/no/ca.crt' }, '/no/ca.crt cannot be read'],
-  [{ HENGE_TLS_KEY: readFileSync(authority.file, 'utf8') }, /^give the path of a PEM file, not its content$/],
+  [{ HENGE_TLS_KEY: readFileSync(authority.file, 'utf8') }, /KEY: give the path of a PEM file, not its content$/],
   [{ HENGE_TLS_KEY: '' }, 'must be given together'],
   [{ HENGE_PASSWORD: undefined }, 'HENGE_PASSWORD is not set'],
+  [{ HENGE_ADDRESS_MAP: 'a=b:port' }, 'b:port'],
   [{ HENGE_FORWARD: 'yes' }, 'forward'],
   [{ HENGE_ADDRESS_MAP: 'a' }, 'HENGE_ADDRESS_MAP takes entries'],
-])('a wrong variable is refused with its cause (%#)', (wrong, cause) => {
+])('a wrong variable is ignored with its cause (%#)', async (wrong, cause) => {
   setVariables(wrong);
-  expect(() => new Henge(withVariables({}))).toThrow(cause);
+  using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  await new Henge(withVariables({})).close();
+  expect(withVariables({}).tls).toBeDefined();
+  expect(warn.mock.calls).toEqual([[expect.stringMatching(cause), { code: 'HENGE_BAD_SETTINGS' }]]);
 });
 
 test("a node's configuration makes a command an admin, unless it has a user", async () => {
@@ -95,5 +99,50 @@ test("a node's configuration makes a command an admin, unless it has a user", as
   expect(await henge(words, variables)).toMatchObject({ status: 1, stderr: expect.stringContaining('admin') });
   for (const wrong of ['--seeds=127.0.0.1:1', '--config=', '--config=/no/henge.yaml']) {
     expect(await henge([...words, wrong])).toMatchObject({ status: 2 });
+  }
+});
+
+test('a client takes a chain in any order, and keeps it in place of a renewal that cannot work', async () => {
+  const team = new TestAuthority(folder.path, 'team', undefined, authority);
+  const { cert, key } = pemOf(team.issue('chained'));
+  const trust = { ca: readFileSync(authority.file), servername: 'henge' };
+  const login = { seeds: node.address, user: 'app', password: '"word"' };
+  using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  for (const dates of [{ endsInMs: -60_000 }, { beginsInMs: 600_000 }]) {
+    const [first, renewed] = [
+      [{ cert: `${readFileSync(team.file)}${cert}`, key }],
+      pemOf(authority.issue('bad', dates)),
+    ];
+    await using _client = await Henge.connect({ ...login, tls: () => ({ ...trust, ...(first.pop() ?? renewed) }) });
+  }
+  expect(String(warn.mock.calls)).toMatch(/stay in use: tls.cert expired.*stay in use: tls.cert is not valid before/);
+});
+
+test('a refused login names what is odd about the password or the secret', async () => {
+  const words = ['get', 'key', '--deadline=10s'];
+  expect((await henge(words, { ...variables, HENGE_PASSWORD: 'word\n' })).stderr).toContain('PASSWORD has a line end');
+  const secretFile = `${folder.path}/pasted`;
+  writeFileSync(secretFile, '“the secret of this cluster”');
+  const { stderr } = await henge([...words, '--config', config], { HENGE_SECRET_FILE: secretFile });
+  expect(stderr).toMatch(/another secret.*typographic quote/);
+}, 30_000);
+
+test("no command passes on a key's colours", { tags: ['slow'], timeout: 120_000 }, async () => {
+  const key = 'e\x1b[31mX\x1b[8m:';
+  const run = (line: string) =>
+    henge([...line.replaceAll('KEY', key).split(' '), '--config', config, '--deadline=10s']);
+  await run('set KEY1 1 --tag KEY');
+  const lines = [
+    'where KEY',
+    'explain KEY1',
+    'usage --prefix KEY',
+    'usage --largest 5',
+    'quota set KEY --max 50%',
+    'quota list',
+  ];
+  for (const line of [...lines, 'get a --KEY', 'prepare-stop KEY']) {
+    const { stdout, stderr } = await run(line);
+    expect.soft(stdout + stderr, line).toContain('[8m');
+    expect.soft(stdout + stderr, line).not.toContain('\x1b');
   }
 });

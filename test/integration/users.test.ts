@@ -198,7 +198,7 @@ test('users and TLS go together, on all nodes of a cluster and on the command li
   expect(made.stdout).toMatch(/^[\w-]{24}\n$/);
   expect(made.stderr).toBe('');
   const [password, authority] = [made.stdout.trim(), new TestAuthority(folder.path)];
-  expect((await henge(['user', 'list', '--file', file])).stdout).toMatch(/^app +read write +a:\*\n$/);
+  expect((await henge(['user', 'list', '--file', file])).stdout).toMatch(/^app +read write +'a:'\n$/);
   const places = Object.fromEntries(
     ['a', 'b'].map((name) => [name, { words: [...authority.wordsFor(authority.issue(name)), `--users=${file}`] }]),
   );

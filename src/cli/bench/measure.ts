@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fill, hengeDriver, type LoadProgress, type LoadResult, runLoad, type Sample } from '../../bench/load/index.js';
 import type { Henge, HengeError } from '../../client/index.js';
-import { Failure } from '../command.js';
+import { Failure, printNote } from '../command.js';
 import { type ClusterReport, readCluster } from '../report.js';
 import { count, duration, isTerminal, latency, ProgressLine, percent } from '../terminal.js';
 import { IN_FLIGHT_OPEN, type Job, keyCount, type Options } from './job.js';
@@ -69,7 +69,7 @@ export class Measurement {
     const { get = 0, getMany = 0 } = this.job.workload.mix;
     const warning = this.options.fill || get + getMany < 1 ? evictionWarning(this.job, before) : undefined;
     if (warning === undefined) return;
-    process.stderr.write(`Warning: ${warning}\n`);
+    printNote(`Warning: ${warning}`);
     if (!isTerminal(process.stderr)) return;
     this.#progress.show(`starting in ${duration(WARNING_MS)}; Ctrl-C stops`);
     // An interruption only ends the wait: every later step checks the signal.

@@ -6,14 +6,15 @@ import type { FollowedStatus, RegionsStatus } from '../../status/regions.js';
 import { bytes, count, duration, numbers, table } from '../terminal.js';
 
 export const prefixesText = (prefixes: readonly SharedPrefix[]): string =>
-  prefixes.map(({ prefix, hasLocalSets }) => `${prefix}*${hasLocalSets ? ' (local sets)' : ''}`).join(', ');
+  prefixes
+    .map(({ prefix, hasLocalSets }) => `${printableLine(prefix)}*${hasLocalSets ? ' (local sets)' : ''}`)
+    .join(', ');
 
 export function regionLines(status: RegionsStatus): string[] {
   const { follows, followers, relay, logBytes, logBytesMax } = status;
   if (follows.length + followers.length === 0) return ['This cluster follows no region, and none follows it.'];
   const log = followers.length > 0 ? ` Its log has ${bytes(logBytes)} of ${bytes(logBytesMax)}.` : '';
-  return [
-    ...regionTables(status),
+  const notes = [
     ...follows.flatMap(detailsOf),
     ...followers
       .filter(({ backlogBytes, silentMs }) => backlogBytes === null && silentMs !== null)
@@ -22,6 +23,7 @@ export function regionLines(status: RegionsStatus): string[] {
     ...(status.error === null ? [] : [`The relay has a problem: ${status.error}`]),
     ...status.bouncing.map((prefix) => `Sets of ${prefix}* keep crossing in both directions; see --local-sets.`),
   ];
+  return [...regionTables(status), ...notes.map(printableLine)];
 }
 
 /** The followed regions and the followers. An empty line ends each table. */

@@ -1,5 +1,6 @@
 /** The result of `henge verify` for people: what was found, how long calls took, and the verdict. */
 import { styleText } from 'node:util';
+import { printableLine } from '../../formats/printable.js';
 import { count, duration, latency, numbers, table } from '../terminal.js';
 import type { Findings } from './findings.js';
 import { type RunFacts, type Verdict, verdictOf } from './verdict.js';
@@ -63,7 +64,8 @@ function waits(findings: Findings, { stalledMs }: RunFacts): string[] {
 
 function examples({ examples: all }: Findings): string[] {
   const shown = all.slice(0, EXAMPLES_SHOWN_MAX).map(({ kind, key, expected, found, atMs }) => {
-    return `${styleText('red', kind)} at ${duration(atMs)}: ${key} should hold ${expected}, and holds ${found}`;
+    const fault = printableLine(`${key} should hold ${expected}, and holds ${found}`);
+    return `${styleText('red', kind)} at ${duration(atMs)}: ${fault}`;
   });
   return shown.length === 0 ? [] : ['', ...shown];
 }

@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AckLevel, Henge } from '../../client/index.js';
+import { printNote } from '../command.js';
 import type { Findings } from './findings.js';
 import { Pace } from './pace.js';
 import { EVEN, type Shape, UNEVEN } from './shape.js';
@@ -120,6 +121,6 @@ async function cleanUp(cluster: Henge, prefix: string): Promise<void> {
   try {
     await cluster.namespace(prefix.slice(0, -1)).clear();
   } catch (error) {
-    process.stderr.write(`henge: keys ${prefix}* may be left (henge scan ${PREFIX}): ${(error as Error).message}\n`);
+    printNote(`henge: keys ${prefix}* may be left (henge scan ${PREFIX}): ${(error as Error).message}`);
   }
 }

@@ -23,7 +23,7 @@ const CALLER_SILENT_MS_MAX = 10_000;
 
 export interface StopVerdict {
   readonly mayStop: boolean;
-  readonly code: StopObstacle['code'] | 'checking' | 'spared' | 'unreplicated' | 'not-a-member';
+  readonly code: StopObstacle['code'] | 'checking' | 'spared' | 'unreplicated' | 'not-a-member' | 'bad-files';
   readonly reason: string;
 }
 

@@ -3,6 +3,7 @@
  * chains, name constraints and key sizes. The code here only explains the outcome.
  */
 import { X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
 import { certificatesIn } from '../../formats/pem.js';
 import type { CertificatePems, NativeCertificates } from '../../store/index.js';
 import { allows, NODE_USAGES } from './certificate-files.js';
@@ -46,4 +47,10 @@ export function lostNames(before: CertificatePems, after: CertificatePems): { na
     (kind === 'DNS' ? renewed.checkHost(name) : renewed.checkIP(name)) ? [] : [name],
   );
   return { names, isAll: names.length > 0 && names.length === entries.length };
+}
+
+export function hasName({ cert }: CertificatePems, host: string): boolean {
+  const own = new X509Certificate(cert);
+  // A certificate has no zone, as in fe80::1%eth0.
+  return (isIP(host) ? own.checkIP(host.replace(/%.*/, '')) : own.checkHost(host)) !== undefined;
 }

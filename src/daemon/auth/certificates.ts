@@ -7,10 +7,11 @@
 import { type StatsListener, unwatchFile, watchFile } from 'node:fs';
 import type { CertificateState, Validity } from '../../status/reports.js';
 import { type CertificateFiles, type CertificatePems, loadAddon, type NativeCertificates } from '../../store/index.js';
+import { stampOf } from '../../system/text-files.js';
 import { type Config, ConfigError } from '../config/config.js';
 import type { Logger } from '../log/log.js';
 import { readCertificateFiles } from './certificate-files.js';
-import { lostNames, whyUnfit } from './certificate-fitness.js';
+import { hasName, lostNames, whyUnfit } from './certificate-fitness.js';
 import { validityOf, whyInvalid } from './validity.js';
 
 /** How often to check whether the files have changed. */
@@ -23,6 +24,10 @@ export class Certificates {
   readonly #followers: (() => void)[] = [];
   /** Why connections with other members fail since the last renewal. Set by membership/renewal-check.ts. */
   whyPeersRefuse: string | undefined;
+  /** The host at which clients are told to reach this node. */
+  advertisedHost: string | undefined;
+  /** Of the files, when they were last read. */
+  #stamp: string;
   #pems: CertificatePems;
   #validity: Validity;
   #whyUnfit: string | undefined;
@@ -45,6 +50,7 @@ export class Certificates {
     readonly files: CertificateFiles,
     private readonly log: Logger,
   ) {
+    this.#stamp = this.#stampNow;
     this.#pems = readCertificateFiles(files);
     this.native = loadAddon().certificates(files, this.#pems);
     this.#validity = validityOf(this.#pems);
@@ -69,8 +75,14 @@ export class Certificates {
     };
   }
 
+  /** Reads the files again if they have changed. */
+  look(): void {
+    if (this.#stamp !== this.#stampNow) this.renew();
+  }
+
   /** Reads the files again. When they cannot be used, the certificates that were read before stay in use. */
   renew(): void {
+    this.#stamp = this.#stampNow;
     clearTimeout(this.#retry);
     this.#retry = undefined;
     try {
@@ -104,6 +116,10 @@ export class Certificates {
     // Only certificates that work are worth keeping.
     if (this.#whyUnfit === undefined && this.state.whyInvalid === undefined) {
       if (unfit !== undefined) throw new Error(unfit);
+      const host = this.advertisedHost;
+      if (host !== undefined && hasName(this.#pems, host) && !hasName(pems, host)) {
+        throw new Error(`${this.files.certificate} no longer names ${host}, at which clients reach this node`);
+      }
       if (isAll) throw new Error(`${loss}; to rename a node, keep an old name for one renewal`);
     }
     this.native.read(pems);
@@ -127,14 +143,18 @@ export class Certificates {
     throw new Error(`${this.files.certificate}: ${why}`);
   }
 
+  get #stampNow(): string {
+    return this.#paths.map(stampOf).join();
+  }
+
   get #paths(): readonly string[] {
     const { certificate, key, authorities } = this.files;
     return [certificate, key, authorities];
   }
 
-  readonly #onChange: StatsListener = (now, before) => {
+  readonly #onChange: StatsListener = (now) => {
     // A file that is gone is about to be replaced.
-    if (now.ino !== 0 && (now.ctimeMs !== before.ctimeMs || now.ino !== before.ino)) this.renew();
+    if (now.ino !== 0) this.look();
   };
 
   #tell(): void {

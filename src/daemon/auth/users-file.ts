@@ -1,11 +1,11 @@
 /** Reads and writes the users file of `henge user`. It has verifiers in place of passwords. */
 
-import { createHmac, randomBytes } from 'node:crypto';
+import { createHash, createHmac, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { repeatedKeys, withEntry, withoutComments } from '../../formats/json-comments.js';
-import { pastedHint, visibly } from '../../formats/pasted.js';
+import { pastedHint, pastedNote, visibly } from '../../formats/pasted.js';
 import { prefixDoubt } from '../../formats/prefixes.js';
 import { SALT_BYTES, verifierOf } from '../../protocol/index.js';
 import { rewriteFile } from '../../system/files.js';
@@ -53,13 +53,29 @@ export function readUsers(file: string, warn?: (message: string) => void): Users
   try {
     text = withoutComments(decodeText(readWatched(file, FILE_BYTES_MAX)));
     const written = JSON.parse(text);
-    const users = Users.parse(written);
+    const users = Users.parse(written, { reportInput: true });
     if (warn) for (const doubt of doubtsAbout(text, written).slice(0, WARNINGS_MAX)) warn(`${file}: ${doubt}`);
     return users;
   } catch (cause) {
     const why = cause instanceof z.ZodError ? z.prettifyError(cause) : (cause as Error).message;
-    throw new Error(`${file} cannot be used${pastedHint(text)}: ${why}`, { cause });
+    const hint = cause instanceof z.ZodError ? refusedValueNote(cause) : pastedHint(text);
+    throw new Error(`${file} cannot be used${hint}: ${why}`, { cause });
   }
+}
+
+const refusedValueNote = ({ issues }: z.ZodError): string =>
+  pastedNote(issues.flatMap(({ input }) => (typeof input === 'string' ? input : [])).join(' '));
+
+/**
+ * Equal for files with the same users, in any order. It leaves out the verifiers, against which a chosen password could
+ * be guessed. A new password shows in its salt, or in the digest of a random one.
+ */
+export function usersFingerprint(users: Users): string {
+  const lines = Object.entries(users).map(([name, { roles, prefixes, salt, digest, next }]) => {
+    const passwords = [salt, digest, next?.digest].map((one) => one?.toString('base64'));
+    return JSON.stringify([name, roles.toSorted(), prefixes.toSorted(), passwords]);
+  });
+  return createHash('sha256').update(lines.sort().join()).digest('base64url');
 }
 
 function doubtsAbout(text: string, written: Record<string, Pick<User, 'prefixes'>>): string[] {

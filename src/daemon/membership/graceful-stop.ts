@@ -9,6 +9,7 @@ import { until } from '../../system/until.js';
 import { ConfigError } from '../config/config.js';
 import type { Logger } from '../log/log.js';
 import type { WriteCheck } from '../registry/write-check.js';
+import type { RestartCheck } from './restart-check.js';
 
 /** The shortest time in the new epoch. Clients learn of it meanwhile, and so do nodes that cannot report. */
 const FAREWELL_MS = 1_000;
@@ -43,14 +44,19 @@ export async function rest(plane: ControlPlane, log: Logger, signal: AbortSignal
  * Runs a request of `henge prepare-stop` (cluster/control/stop-turn.ts).
  * @throws ConfigError if the command is for another node
  */
-export function runStopCommand(
-  { stopTurn, alive }: ControlPlane,
-  writeCheck: WriteCheck,
+export async function runStopCommand(
+  { stopTurn, alive, view }: ControlPlane,
+  checks: { readonly writes: WriteCheck; readonly restart: RestartCheck },
   self: string,
   command: StopCommand,
-): StopAnswer {
+): Promise<StopAnswer> {
   if (command.node !== self) throw new ConfigError(`there is no node ${command.node}`);
   if (command.action === 'cancel') stopTurn.cancel();
-  const verdict = command.action === 'ask' ? stopTurn.ask(command.holdMs, writeCheck.recentFailure()) : undefined;
+  const why = command.checksFiles ? await checks.restart.obstacle(view.members.length > 1) : undefined;
+  if (why !== undefined) {
+    const reason = `its files would not serve after a restart (repair them, or give --ignore-files): ${why}`;
+    return { verdict: { mayStop: false, code: 'bad-files', reason }, isStopping: stopTurn.isWanted };
+  }
+  const verdict = command.action === 'ask' ? stopTurn.ask(command.holdMs, checks.writes.recentFailure()) : undefined;
   return { verdict, isStopping: stopTurn.isWanted || alive.get(self)?.isResting === true };
 }

@@ -26,7 +26,7 @@ import {
   type RebalanceStatus,
   type TopologyView,
 } from '../../cluster/index.js';
-import { formatHostPort } from '../../formats/addresses.js';
+import { formatHostPort, parseHostPort } from '../../formats/addresses.js';
 import { droppedLines } from '../../formats/wording.js';
 import { withoutBypass } from '../../ring/index.js';
 import { ANSWER_MS_MAX } from '../../status/ask-members.js';
@@ -66,6 +66,7 @@ import { operate } from '../membership/operator-commands.js';
 import { type Prober, probeMember } from '../membership/probe.js';
 import { Quotas } from '../membership/quotas.js';
 import { RenewalCheck } from '../membership/renewal-check.js';
+import { RestartCheck } from '../membership/restart-check.js';
 import { NODE_REGIONS_ENV } from '../regions/node-env.js';
 import { Regions } from '../regions/regions.js';
 import { boundedRetry } from '../registry/retry.js';
@@ -83,6 +84,7 @@ const REFUSALS_LOOK_MS = 1_000;
 export class Daemon implements NodeState {
   readonly #prober: Prober;
   readonly #renewalCheck: RenewalCheck | undefined;
+  readonly #restartCheck: RestartCheck;
   readonly #plane: ControlPlane;
   readonly #supervisor: Supervisor;
   readonly #leaving: Leaving;
@@ -177,6 +179,8 @@ export class Daemon implements NodeState {
     });
     certificates?.follow(() => this.#supervisor.tell({ pems: certificates.read() }));
     this.#renewalCheck = certificates && new RenewalCheck(certificates, this.#prober);
+    this.#restartCheck = new RestartCheck({ config, registry, certificates, running: [secret, ...previousSecrets] });
+    const checks = { writes: this.#writeCheck, restart: this.#restartCheck };
     this.#supervisor = new Supervisor({
       arena,
       log,
@@ -199,7 +203,7 @@ export class Daemon implements NodeState {
       onLoss: (loss) => this.#losses.record({ ...loss, doubtful: Uint8Array.from(loss.doubtful) }),
       onTopology: (view) => this.#plane.onPeerView(view),
       operate: async (command, by) => {
-        if (command.kind === 'stop') return runStopCommand(this.#plane, this.#writeCheck, self.name, command);
+        if (command.kind === 'stop') return runStopCommand(this.#plane, checks, self.name, command);
         if (isQuotaCommand(command)) return this.#quotas.operate(command, by);
         return isRegionCommand(command) ? this.#regions.operate(command, by) : this.operate(command, by);
       },
@@ -264,6 +268,7 @@ export class Daemon implements NodeState {
       failing: this.#failing.look(performance.now()),
       whyRegistryUnwritable: this.#writeCheck.whyUnwritable,
       losses: this.#losses.summary,
+      files: this.#restartCheck.facts,
       quotas: this.#quotas.facts,
       peers: this.#peerFigures(),
       ...clusterFacts(this.#plane, this.parts.registry, this.parts.face.certificates),
@@ -417,12 +422,14 @@ export class Daemon implements NodeState {
     this.#orphansEnded = Promise.resolve(orphans?.drain(arena)).then(() =>
       this.#losses.recordSpooled(this.parts.pidFile.lossSpool, membership.topology.value.cluster),
     );
+    void this.#restartCheck.look();
     face.health.started(() => this.#facts());
     const refusals = new RefusedCommandsLog(arena, log);
     this.#refusalsBeat = new Beat(REFUSALS_LOOK_MS, () => refusals.look(performance.now()));
     this.#registryBeat = new Beat(WRITE_CHECK_LOOK_MS, () => {
       void this.#writeCheck.look(this.#plane.member.hasLease);
       void this.#losses.flush();
+      void this.#restartCheck.look();
       void this.#quotas.followFile();
       void this.#renewalCheck?.look(
         [...this.#plane.records.memberRecords.values()].filter(({ name }) => this.#plane.alive.has(name)),
@@ -441,6 +448,7 @@ export class Daemon implements NodeState {
     const { config, registry, face, membership } = this.parts;
     const { self } = membership;
     const whereabouts = whereaboutsOf(config, { data: this.#ports.port, http: face.http.address.port });
+    if (face.certificates) face.certificates.advertisedHost = parseHostPort(whereabouts.address)?.host;
     const record = await changeMember(registry, self, (found) => ({ ...found, ...self, ...whereabouts }));
     // If the registry is lost before the watch has read this record, the control plane restores it.
     if (record !== undefined) this.#plane.onRecord(record);

@@ -88,6 +88,18 @@ const METRICS: readonly MetricRow[] = [
     ({ expiries }) => expiries.map(({ label, untilMs }) => [label, untilMs / 1_000]),
     'certificate',
   ],
+  [
+    'henge_file_refused',
+    '1 while the node or its peers refuse this file; henge status says why',
+    ({ certificate, files, quotas }) =>
+      Object.entries({
+        tls: certificate?.whyNotRenewed ?? certificate?.whyUnfit,
+        users: files?.whyUsersRefused,
+        secret: files?.whySecretRefused,
+        quotas: quotas?.whyFileUnused,
+      }).map(([file, why]) => [file, Number(why !== undefined)]),
+    'file',
+  ],
   ['henge_items', 'Items in the store', 'items'],
   ['henge_items_bytes', 'Bytes in live records, their headers included', 'bytes'],
   ['henge_memory_used_bytes', "The store's memory in use", 'memoryUsed'],

@@ -272,6 +272,7 @@ export class Control {
       rebalanceBytesPerSecond: config.rebalanceRate,
       reasons: this.health.reasons.map(({ text }) => text),
       warnings: this.health.warnings.map(({ text }) => text),
+      usersFingerprint: this.health.usersFingerprint,
       losses: this.health.losses,
       ...this.health.peers,
       unreachable: this.core.unreachable,

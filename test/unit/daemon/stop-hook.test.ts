@@ -44,11 +44,11 @@ async function stopPod({ api, verdicts = [SPARED], statuses = [0], graceSeconds 
       respond({ statusCode: typeof body === 'number' ? body : 200, body, resume() {} });
       return { on() {} };
     },
-    spawn: (_: string, [command = '']: string[]) => {
+    spawn: (_: string, [command = '']: string[], { env }: { env: NodeJS.ProcessEnv }) => {
       ran.commands.push(command);
       const count = ran.commands.filter((other) => other === command).length;
       if (command !== 'prepare-stop') return { status: nth(statuses, count), stdout: 'output' };
-      const verdict = nth(verdicts, count);
+      const verdict = env.HENGE_IGNORE_FILES ? nth(verdicts, count) : waits('bad-files');
       return typeof verdict === 'string' ? { stderr: verdict } : { stdout: JSON.stringify(verdict) };
     },
   };
