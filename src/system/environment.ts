@@ -103,15 +103,23 @@ function checkedMap({ addressMap }: Variables): ConnectOptions['addressMap'] {
 
 /** The authority and the client's certificate count apart, so TLS stays on if either can be used. */
 function usableTls({ tlsCa, tlsCert, tlsKey, tlsName }: Variables): (() => TlsOptions) | undefined {
-  const checked = (given: Variables) => () => {
-    const read = tlsOf(given);
-    dialOf(read);
-    return read;
+  const trust = onceUsable(VARIABLES.tlsCa, { tlsCa });
+  const own = onceUsable(`${VARIABLES.tlsCert} and ${VARIABLES.tlsKey}`, { tlsCert, tlsKey });
+  if ((trust() ?? own() ?? tlsName) === undefined) return undefined;
+  return () => ({ ...own(), ca: trust()?.ca, servername: tlsName });
+}
+
+/** An app may start during a renewal, so each connection tries unusable files again. */
+function onceUsable(variable: string, given: Variables): () => TlsOptions | undefined {
+  let read: (() => TlsOptions) | undefined;
+  return () => {
+    read ??= usable(variable, () => {
+      const candidate = tlsOf(given);
+      dialOf(candidate);
+      return candidate;
+    });
+    return read?.();
   };
-  const trust = usable(VARIABLES.tlsCa, checked({ tlsCa }));
-  const own = usable(`${VARIABLES.tlsCert} and ${VARIABLES.tlsKey}`, checked({ tlsCert, tlsKey }));
-  if ((trust ?? own ?? tlsName) === undefined) return undefined;
-  return () => ({ ...own?.(), ca: trust?.().ca, servername: tlsName });
 }
 
 /** Reads FROM=TO,... `source` is its name in messages. @throws HengeError INVALID_ARGUMENT */

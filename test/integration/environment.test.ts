@@ -70,6 +70,13 @@ test('a running client takes up a renewed certificate', async () => {
   await expect.poll(() => cache.has('none'), { timeout: 25_000 }).toBe(false);
 }, 30_000);
 
+test('a certificate that is missing at the start is used once it is there', async () => {
+  setVariables({ HENGE_TLS_CERT: `${folder.path}/later.crt`, HENGE_TLS_KEY: `${folder.path}/later.key` });
+  await using cache = new Henge(withVariables({}));
+  authority.issue('later');
+  await expect.poll(() => cache.has('none'), { timeout: 25_000 }).toBe(false);
+}, 30_000);
+
 test('options and the URL win over variables, and another cluster gets none', () => {
   setVariables({ HENGE_URL: 'henge://other:secret@cache?forward=never', HENGE_FORWARD: 'always' });
   const expected = { user: 'other', password: 'secret', forward: 'never', tls: false };
