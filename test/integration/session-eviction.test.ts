@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { HengeSessionStore, type SessionStoreOptions } from '../../src/adapters/session/index.js';
 import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
-import { expressApp, FRAMEWORKS, fastifyApp, HOUR_MS } from '../support/session-apps.js';
+import { expressApp, FORMER_FASTIFY, FRAMEWORKS, fastifyApp, HOUR_MS } from '../support/session-apps.js';
 import { type Site, Visitor } from '../support/web.js';
 
 /** Generous, for a busy machine. */
@@ -114,7 +114,7 @@ it('spends no protection on empty sessions, nor under a flood on the tombstones 
   expect(await henge.has('session:missing')).toBe(true);
 });
 
-describe.each(FRAMEWORKS)('%s, under a flood of visitors who come back', (_name, start) => {
+describe.each([...FRAMEWORKS, FORMER_FASTIFY])('%s, under a flood of visitors who come back', (_name, start) => {
   it('keeps idle logins, also if their sessions grow, and leaves room for locks', async () => {
     await using cluster = await TestCluster.start('a', ...SMALL);
     await using henge = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });

@@ -16,7 +16,7 @@ import {
   TODAY,
 } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
-import { expressApp, FRAMEWORKS, HOUR_MS } from '../support/session-apps.js';
+import { expressApp, FORMER_FASTIFY, FRAMEWORKS, HOUR_MS } from '../support/session-apps.js';
 import { Visitor } from '../support/web.js';
 
 /** Generous, for a busy machine. */
@@ -100,27 +100,30 @@ describe.each(WITH_STORE)('beside the store of $name', (release) => {
     };
   });
 
-  it.each(FRAMEWORKS)('%s shares logins, changes and logouts in both directions', async (_framework, start) => {
-    await using before = await start(released());
-    await using after = await start(today());
+  it.each([FRAMEWORKS[0], FORMER_FASTIFY])(
+    '%s shares logins, changes and logouts in both directions',
+    async (_framework, start) => {
+      await using before = await start(released());
+      await using after = await start(today());
 
-    for (const [one, other] of [
-      [before, after],
-      [after, before],
-    ] as const) {
-      const ada = new Visitor();
-      await ada.visit(one, '/login/ada');
-      for (const site of [other, one, other]) await ada.visit(site, '/add/tea');
-      for (const site of [one, other])
-        expect(JSON.parse(await ada.read(site, '/show'))[0]).toEqual({
-          cookie: expect.any(Object),
-          user: 'ada',
-          cart: ['tea', 'tea', 'tea'],
-        });
-      await new Visitor(ada.cookie).visit(one, '/logout');
-      expect(await ada.read(other, '/me')).toBe('nobody');
-    }
-  });
+      for (const [one, other] of [
+        [before, after],
+        [after, before],
+      ] as const) {
+        const ada = new Visitor();
+        await ada.visit(one, '/login/ada');
+        for (const site of [other, one, other]) await ada.visit(site, '/add/tea');
+        for (const site of [one, other])
+          expect(JSON.parse(await ada.read(site, '/show'))[0]).toEqual({
+            cookie: expect.any(Object),
+            user: 'ada',
+            cart: ['tea', 'tea', 'tea'],
+          });
+        await new Visitor(ada.cookie).visit(one, '/logout');
+        expect(await ada.read(other, '/me')).toBe('nobody');
+      }
+    },
+  );
 
   it('writes unprotected sessions that the released store reads', async () => {
     await today().set('empty', { cookie: { path: '/' } });

@@ -14,6 +14,8 @@ export const HOUR_MS = 3_600_000;
 export interface AppOptions {
   /** The folder whose node_modules has the framework. Default: the newest version. */
   readonly packages?: string;
+  /** Replaces the @fastify/session of `packages`. */
+  readonly plugin?: unknown;
   readonly cookie?: object;
   /** Other options of the session plugin. */
   readonly settings?: object;
@@ -35,6 +37,7 @@ interface Session extends Record<Method, (callback: (error?: unknown) => void) =
   cart?: string[];
   readonly id?: string;
   readonly sessionId?: string;
+  readonly sessionStoreId?: string;
   readonly cookie: { maxAge: number | null; sameSite: unknown; expires: unknown };
   touch(): void;
 }
@@ -52,7 +55,7 @@ async function answer(request: Request, { pause }: AppOptions): Promise<string> 
       await call(request, 'regenerate');
       request.session.user = word;
       await call(request, 'save');
-      return String(request.session.sessionId ?? request.session.id);
+      return String(request.session.sessionStoreId ?? request.session.sessionId ?? request.session.id);
     case 'logout':
       return call(request, 'destroy').then(() => 'bye');
     case 'slow':
@@ -107,7 +110,7 @@ export const fastifyApp: StartApp = async (store, options = {}) => {
   const app = (load('fastify') as typeof Fastify)({ trustProxy: true });
   await app.register(load('@fastify/cookie') as typeof FastifyCookie);
   const defaults = { secret: SECRET, cookie: { secure: false, ...cookie }, saveUninitialized: false };
-  const plugin = load('@fastify/session') as typeof FastifySession;
+  const plugin = (options.plugin ?? load('@fastify/session')) as typeof FastifySession;
   await app.register(plugin, { store: store as never, ...defaults, ...settings });
   app.setErrorHandler((error: { code: string }, request, reply) => {
     // Otherwise the plugin tries to save the session again, for the error page.
@@ -122,3 +125,10 @@ export const FRAMEWORKS = [
   ['express-session', expressApp],
   ['@fastify/session', fastifyApp],
 ] as const;
+
+const require = createRequire(import.meta.url);
+const formerFastifyApp: StartApp = (store, options) =>
+  fastifyApp(store, { ...options, plugin: require('fastify-session11.1') });
+
+/** The last version that saves every session with `set`. Henge 0.4.0 works with no later one. */
+export const FORMER_FASTIFY = ['@fastify/session 11.1', formerFastifyApp] as const;

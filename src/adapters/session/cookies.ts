@@ -11,6 +11,8 @@ export interface SessionData {
   [field: string]: unknown;
 }
 
+/** A field that @fastify/session puts into every session, from 11.2 on. */
+const FASTIFY_METADATA = '__fastifySessionMetadata';
 /** A record outlives its cookie by the time that its write took. More than this means that it was renewed. */
 const WRITE_MS_MAX = 1_000;
 /** The share of its lifetime by which a loaded cookie's expiry may be behind, as by default with `touchAfter`. */
@@ -76,5 +78,10 @@ export function canStandFor(cookie: Cookie, stored: number | undefined, wanted: 
 
 /** Whether the app has put anything into the session. */
 export function hasData(session: object): boolean {
-  return Object.keys(session).some((field) => field !== 'cookie');
+  return Object.keys(session).some((field) => field !== 'cookie' && field !== FASTIFY_METADATA);
+}
+
+/** What `regenerate` of @fastify/session 11.2 changes instead of the id. Undefined for any other session. */
+export function generationOf(session: object): unknown {
+  return Reflect.get(session, FASTIFY_METADATA)?.generation;
 }

@@ -7,7 +7,7 @@ import { type ClientSource, Connection } from '../base/connection.js';
 import { BOOLEAN, checkSettings, milliseconds, NAME, refuseScope } from '../base/settings.js';
 import { checkVersion } from '../base/versions.js';
 import { Warnings } from '../base/warnings.js';
-import { areAlike, cookieOf, expiryOf, hasData, type SessionData } from './cookies.js';
+import { areAlike, cookieOf, expiryOf, generationOf, hasData, type SessionData } from './cookies.js';
 import { Emitter } from './emitter.js';
 import { type ExpressRequest, ExpressSessions, type Generate } from './express.js';
 import { hiddenField } from './hidden-field.js';
@@ -99,6 +99,8 @@ export class HengeSessionStore extends Emitter {
     return this.#run(callback, async (records) => {
       const loaded = await records.load(id);
       if (loaded === undefined) return null;
+      // A record outlives its cookie by a moment. @fastify/session would regenerate it, and fail once it has gone.
+      if (generationOf(loaded.data) !== undefined && (loaded.expiry ?? Infinity) <= Date.now()) return null;
       this.#histories.set(loaded.data, { id, standing: 'loaded', loaded, expiry: loaded.expiry });
       return loaded.data as Session;
     });
@@ -106,6 +108,14 @@ export class HengeSessionStore extends Emitter {
 
   set(id: string, session: object, callback?: SessionCallback): Promise<void> {
     return report(callback, this.#save(id, session));
+  }
+
+  /**
+   * For @fastify/session: replaces a session atomically if it still has this generation. Fails with the code `ENOENT`
+   * if the session has ended or was regenerated.
+   */
+  compareAndSet(id: string, generation: string, session: object, callback?: SessionCallback): Promise<void> {
+    return report(callback, this.#replace(id, generation, session));
   }
 
   touch(id: string, session: object, callback?: SessionCallback): Promise<void> {
@@ -200,10 +210,7 @@ export class HengeSessionStore extends Emitter {
 
   /** Takes all that it needs of the session at once, because the app may go on changing it. */
   async #save(id: string, session: object): Promise<void> {
-    const isOfFastify = 'encryptedSessionId' in session;
-    if (isOfFastify && !this.#hasMetFastify) checkVersion(this.#warnings, FASTIFY_SESSION);
-    this.#hasMetFastify ||= isOfFastify;
-    const json = JSON.stringify(isOfFastify ? withoutOriginalExpires(session) : session);
+    const json = this.#jsonOf(session);
     const cookie = cookieOf(session);
     const expiry = expiryOf(cookie);
     const expiresAt = expiry ?? this.#defaultExpiry();
@@ -212,7 +219,7 @@ export class HengeSessionStore extends Emitter {
     const keepsExpiry = expiry !== undefined && expiry === known.expiry;
     if (expiresAt <= Date.now() && !keepsExpiry) return this.#call((records) => records.destroy(id));
     // @fastify/session copies what it loads, so any of its sessions may be an old one.
-    const mayBeOld = history !== undefined || isOfFastify;
+    const mayBeOld = history !== undefined || isOfFastify(session);
     const standing = mayBeOld ? known.standing : this.#regenerated.has(session) ? 'regenerated' : 'new';
     const draft = { json, expiresAt, keepsExpiry, hasData: hasData(session), standing };
     const remember = (standing: Standing | undefined) =>
@@ -226,6 +233,23 @@ export class HengeSessionStore extends Emitter {
     const wasStored = await this.#call((records) => records.update(id, draft, known.loaded?.stored));
     // @fastify/session regenerates a session by saving an empty one, which the app then fills.
     if (standing === undefined) remember(wasStored ? 'loaded' : draft.hasData ? 'new' : 'regenerated');
+  }
+
+  async #replace(id: string, from: string, session: object): Promise<void> {
+    const to = generationOf(session) ?? id;
+    const standing = to === from ? (this.#histories.get(session)?.standing ?? 'loaded') : 'regenerated';
+    const expiresAt = expiryOf(cookieOf(session)) ?? this.#defaultExpiry();
+    const draft = { json: this.#jsonOf(session), expiresAt, hasData: hasData(session), standing };
+    this.#histories.set(session, { id, standing });
+    if (await this.#call((records) => records.replace(id, draft, { from, to }))) return;
+    throw Object.assign(new Error('The session does not exist or has changed'), { code: 'ENOENT' });
+  }
+
+  #jsonOf(session: object): string {
+    if (!isOfFastify(session)) return JSON.stringify(session);
+    if (!this.#hasMetFastify) checkVersion(this.#warnings, FASTIFY_SESSION);
+    this.#hasMetFastify = true;
+    return JSON.stringify(withoutOriginalExpires(session));
   }
 
   #defaultExpiry(): number {
@@ -255,6 +279,8 @@ function report<T>(callback: SessionCallback<T> | undefined, result: Promise<T>)
   else result.then((value) => callback(null, value), callback);
   return result;
 }
+
+const isOfFastify = (session: object): boolean => 'encryptedSessionId' in session;
 
 function withoutCookie(session: object): string {
   return JSON.stringify({ ...session, cookie: undefined });

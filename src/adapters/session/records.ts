@@ -19,7 +19,16 @@ import { type AckLevel, type Entry, HengeError, type Keyspace, type Version } fr
 import { failoverMsOf } from '../base/connection.js';
 import { finiteTtl } from '../base/settings.js';
 import { isForeign, type Warnings } from '../base/warnings.js';
-import { type Cookie, canStandFor, caughtUp, expiryOf, hasData, isUsable, type SessionData } from './cookies.js';
+import {
+  type Cookie,
+  canStandFor,
+  caughtUp,
+  expiryOf,
+  generationOf,
+  hasData,
+  isUsable,
+  type SessionData,
+} from './cookies.js';
 import { formatDate } from './dates.js';
 import { DurableWrites, hasCode, WriteDeadline } from './durable.js';
 import { ProtectedShare } from './share.js';
@@ -78,6 +87,7 @@ const TOMBSTONE_MS = 15 * 60_000;
 const UNKNOWN_VERSION = '' as Version;
 const UNPROTECTED = ' ';
 const FULL = "a node's protected share is full, so it may evict idle sessions; raise --memory or --max-protected";
+const CONTENDED = 'other processes wrote the session until the deadline; it was not saved';
 /** A load waits no longer for the protection of its session: reads go on during a failover, and writes do not. */
 const PROTECT_MS_MAX = 1_000;
 /** By default a write waits this much longer than a failover takes. */
@@ -138,10 +148,24 @@ export class SessionRecords {
         if (stored?.value === TOMBSTONE) return true;
         if (stored === undefined && this.#hasEnded(id, draft)) return false;
         if (await this.#put(id, draft, replacing(stored, ack, deadline.msLeft), stored)) return stored !== undefined;
-        if (given === undefined && deadline.hasPassed) {
-          throw new HengeError('DEADLINE', 'other processes wrote the session until the deadline; it was not saved');
-        }
+        if (given === undefined && deadline.hasPassed) throw new HengeError('DEADLINE', CONTENDED);
       }
+    });
+  }
+
+  /** Replaces a session of the generation `from` with one of `to`. False: the id has no such session. */
+  replace(id: string, draft: Draft, { from, to }: { readonly from: string; readonly to: unknown }): Promise<boolean> {
+    let attempts = 0;
+    return this.#inTurn(id, async (ack, deadline) => {
+      // An attempt that failed may have been applied.
+      const expected = attempts++ === 0 ? [from] : [from, to];
+      do {
+        const stored = await this.#reread(id, deadline.msLeft);
+        const data = loadedOf(stored)?.data;
+        if (data === undefined || !expected.includes(generationOf(data) ?? id)) return false;
+        if (await this.#put(id, draft, replacing(stored, ack, deadline.msLeft), stored)) return true;
+      } while (!deadline.hasPassed);
+      throw new HengeError('DEADLINE', CONTENDED);
     });
   }
 
