@@ -5,7 +5,7 @@ import { HengeError } from '../index.js';
 import type { ClientSource, Connection } from './base/connection.js';
 import { refuseScope } from './base/settings.js';
 import { connectionOf, namespaceOf, Shelf } from './base/shelf.js';
-import { checkVersion, isBefore } from './base/versions.js';
+import { callerNamed, checkVersion, isBefore } from './base/versions.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: fits the types of both versions of Keyv without importing either
 type Any = any;
@@ -27,6 +27,9 @@ const Emitter: new () => Emitter = EventEmitter;
 
 const SUPPORTED = { name: 'keyv', from: '5.0.0', below: '7.0.0' };
 
+/** Reads of Keyv 6 that look for cache-manager among their callers. Each look costs a stack trace. */
+const CALLER_CHECKS_MAX = 100;
+
 /** Begins a stored key that Keyv 5 gave without its namespace, so that the iterator can return it in the same form. */
 const UNPREFIXED = '\0';
 
@@ -35,6 +38,7 @@ abstract class Store extends Emitter {
   namespace?: string | undefined;
   readonly #connection: Connection;
   #isChecked = false;
+  #callerChecksLeft = 0;
   #opened: { readonly namespace: string | undefined; readonly shelf: Shelf } | undefined;
 
   /** Without a `source`, the store finds its cluster by HENGE_URL or HENGE_SEEDS. */
@@ -74,10 +78,25 @@ abstract class Store extends Emitter {
     if (this.listenerCount('error') > 0) this.emit('error', error);
   }
 
+  /** @internal A cache-manager that is made for Keyv 5 reads with `{ raw: true }`, which Keyv 6 ignores. */
+  protected checkCaller(): void {
+    if (this.#callerChecksLeft === 0) return;
+    const manager = callerNamed('cache-manager');
+    this.#callerChecksLeft = manager === undefined ? this.#callerChecksLeft - 1 : 0;
+    if (manager === undefined || !/^\D*5[^|]*$/.test(manager.dependencies?.keyv ?? '')) return;
+    this.#connection.warnings.once(
+      'HENGE_UNSUPPORTED_VERSION',
+      `cache-manager ${manager.version} does not work with Keyv 6: with any store, wrap() misses or returns a wrong ` +
+        'value; use it with Keyv 5 and KeyvHenge (npm install keyv@5)',
+    );
+  }
+
   #checkVersion(): void {
     if (this.#isChecked) return;
     this.#isChecked = true;
-    this.adapt(checkVersion(this.#connection.warnings, SUPPORTED));
+    const version = checkVersion(this.#connection.warnings, SUPPORTED);
+    if (version !== undefined && !isBefore(version, '6.0.0')) this.#callerChecksLeft = CALLER_CHECKS_MAX;
+    this.adapt(version);
   }
 }
 
@@ -93,6 +112,7 @@ export class KeyvHenge extends Store {
    * makes the miss itself, unless the app has set `throwOnErrors`, which a store cannot see.
    */
   async get(key: string): Promise<Any> {
+    this.checkCaller();
     try {
       return await this.shelf.get(this.#own(key));
     } catch (error) {
@@ -200,6 +220,7 @@ export class KeyvHenge6 extends Store {
   }
 
   get(key: string): Promise<Any> {
+    this.checkCaller();
     return this.shelf.get(key);
   }
 

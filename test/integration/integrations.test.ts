@@ -108,16 +108,30 @@ it('has a use for each snippet, and one snippet for each use', () => {
   expect(snippets.map(({ heading }) => heading).sort()).toEqual(Object.keys(USES).sort());
 });
 
-it.for(snippets)('$heading', async ({ heading, code }) => {
-  const { before = '', after, prints, stores } = USES[heading] as Use;
+function outputOf(heading: string, code: string) {
+  const { before = '', after } = USES[heading] as Use;
   const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2022 };
   const { outputText } = ts.transpileModule([before, code, after].join('\n'), { compilerOptions });
   const env = { ...process.env, NO_COLOR: '1', FORCE_COLOR: undefined, HENGE_URL: `henge://${node.address}` };
   // In this folder the package's name leads to the build.
   const place = { cwd: ROOT, env, timeout: SNIPPET_TIMEOUT_MS };
-  const output = await run(process.execPath, ['--input-type=module', '--eval', outputText], place);
-  expect(output).toEqual({ stdout: `${prints}\n`, stderr: '' });
+  return run(process.execPath, ['--input-type=module', '--eval', outputText], place);
+}
+
+it.for(snippets)('$heading', async ({ heading, code }) => {
+  const { prints, stores } = USES[heading] as Use;
+  expect(await outputOf(heading, code)).toEqual({ stdout: `${prints}\n`, stderr: '' });
   if (stores === undefined) return;
   await using client = await Henge.connect({ seeds: node.address, deadlineMs: 10_000 });
   expect((await client.scan({ prefix: stores }).next()).done).toBe(false);
+});
+
+const withKeyv6 = snippets
+  .filter(({ code }) => code.includes("from 'keyv'"))
+  .flatMap((snippet) => ['KeyvHenge', 'KeyvHenge6'].map((store) => ({ ...snippet, store })));
+
+it.for(withKeyv6)('$heading, with Keyv 6 and $store', { tags: ['slow'] }, async ({ heading, code, store }) => {
+  const { stdout, stderr } = await outputOf(heading, code.replace("'keyv'", "'keyv6'").replaceAll('KeyvHenge', store));
+  expect(stdout).toBe(`${USES[heading]?.prints}\n`);
+  expect(stderr).toMatch(heading === 'cache-manager' ? /HENGE_UNSUPPORTED_VERSION.*Keyv 6.*keyv@5/ : /^$/);
 });

@@ -19,6 +19,11 @@ export interface Supported {
   readonly below: string;
 }
 
+interface Manifest {
+  readonly version: string;
+  readonly dependencies?: Readonly<Record<string, string>>;
+}
+
 /** The folder of the package that a line of a stack lies in. */
 const PACKAGE_IN_STACK = /(?:\(|at (?:async )?)((?:file:|\/|\w:\\).*[\\/]node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+)/g;
 
@@ -40,26 +45,39 @@ export function isBefore(version: string, other: string): boolean {
 /** Undefined: the package was not found, or the runtime has no access to files. */
 export function versionOf(name: string): string | undefined {
   const stack = String(new Error().stack);
+  return manifestIn(name, () => foldersOf(name, stack))?.version;
+}
+
+/** The package.json of a package that has made the current call, or awaits it. */
+export function callerNamed(name: string): Manifest | undefined {
+  const stack = String(new Error().stack);
+  return stack.includes(name) ? manifestIn(name, () => callersIn(stack)) : undefined;
+}
+
+function manifestIn(name: string, folders: () => string[]): Manifest | undefined {
   // Deno would ask the user for the permission.
   const permission = attempt(() => Reflect.get(globalThis, 'Deno').permissions.querySync({ name: 'read' }).state);
   if (permission !== undefined && permission !== 'granted') return undefined;
-  for (const folder of attempt(() => foldersOf(name, stack)) ?? []) {
+  for (const folder of attempt(folders) ?? []) {
     const found = attempt(() => JSON.parse(node('node:fs').readFileSync(`${folder}/package.json`, 'utf8')));
-    if (found?.name === name && typeof found.version === 'string') return found.version;
+    if (found?.name === name && typeof found.version === 'string') return found;
   }
   return undefined;
 }
 
-/** Where the package may be, the most certain place first. */
-function foldersOf(name: string, stack: string): string[] {
-  const callers = Array.from(stack.matchAll(PACKAGE_IN_STACK), ([, folder = '']) =>
+function callersIn(stack: string): string[] {
+  return Array.from(stack.matchAll(PACKAGE_IN_STACK), ([, folder = '']) =>
     folder.startsWith('file:') ? node('node:url').fileURLToPath(folder) : folder,
   );
+}
+
+/** Where the package may be, the most certain place first. */
+function foldersOf(name: string, stack: string): string[] {
   const main = attempt(() => node('node:fs').realpathSync(runtime().argv[1] ?? '')) ?? runtime().cwd();
   // Another package's command, such as a process manager's, has dependencies of its own.
   const isOfTool = main.includes('node_modules') && !main.replaceAll('\\', '/').includes(`/node_modules/${name}/`);
   const starts = isOfTool ? [runtime().cwd(), main] : [main, runtime().cwd()];
-  return [...callers, ...starts.flatMap(ancestorsOf).map((folder) => `${folder}/node_modules/${name}`)];
+  return [...callersIn(stack), ...starts.flatMap(ancestorsOf).map((folder) => `${folder}/node_modules/${name}`)];
 }
 
 function ancestorsOf(path: string): string[] {
