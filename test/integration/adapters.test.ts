@@ -21,6 +21,7 @@ import { TestDaemon } from '../support/daemon.js';
 const { afterAll, assert, beforeAll, describe, expect, it, onTestFinished, vi } = vitest;
 
 const HOUR_MS = 3_600_000;
+const TOO_LARGE = 'large '.repeat(500_000);
 const folder = scratch();
 let daemon: TestDaemon;
 let client: Henge;
@@ -106,11 +107,20 @@ describe.for(Object.entries(LIBRARIES))('a store of %s', ([library, storeOf]) =>
     const value = 'large '.repeat(500_000);
     for (const key of ['key', 'k'.repeat(32_768)]) {
       await own.set(key, value, HOUR_MS);
-      await expect(shared.set(key, `${value}!`)).rejects.toThrow();
       expect((await shared.get(key)) === value).toBe(true);
     }
     await own.clear();
     expect(await shared.get('key')).toBeUndefined();
+  });
+
+  it('makes a key a miss if its update is refused, unless a later set has replaced it', async () => {
+    const store = storeOf(client, 'refused');
+    await store.set('key', 'old');
+    await expect(store.set('key', TOO_LARGE)).rejects.toThrow();
+    expect(await store.get('key')).toBeUndefined();
+
+    await Promise.allSettled([store.set('key', TOO_LARGE), store.set('key', 'later')]);
+    expect(await store.get('key')).toBe('later');
   });
 
   it("clears its own keys, and none of the app's or of another store", async () => {
@@ -341,4 +351,18 @@ describe('bentocache', () => {
     expect(summary.failureTree).toEqual([]);
     expect(summary.aggregates).toMatchObject({ total: 21, passed: 21 });
   });
+});
+
+it.for([
+  ['is too large', TOO_LARGE, 'VALUE_TOO_LARGE'],
+  ['cannot be encoded', () => {}, 'INVALID_ARGUMENT'],
+])('a list with a value that %s leaves none of its keys with the old value', async ([, refused, code]) => {
+  const store = new KeyvHenge6(client.namespace('lists'));
+  const keys = Array.from({ length: 2_100 }, (_, at) => `key${at}`);
+  await store.setMany(keys.map((key) => ({ key, value: 'old' })));
+
+  const update = store.setMany(keys.map((key, at) => ({ key, value: at % 2_000 ? 'new' : refused })));
+
+  await expect(update).rejects.toMatchObject({ code });
+  expect(await store.getMany(keys)).toEqual(keys.map((_, at) => (at % 2_000 ? 'new' : undefined)));
 });

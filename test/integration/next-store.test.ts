@@ -1,4 +1,5 @@
 /** The handlers of henge/next on a real node, without Next.js. Each `instance()` stands for a process of an app. */
+import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
@@ -101,6 +102,21 @@ describe('the handlers of henge/next', () => {
     await Promise.all(clients.map((client) => client.close()));
     clients = [];
     vi.restoreAllMocks();
+  });
+
+  it("serve neither the old page, a local copy nor the build's after an update was refused", async () => {
+    const [a, b] = [instance(), instance()];
+    expect(await a.show('one')).toBe('built');
+    // As if the page were due: only then does a read take a stamp.
+    a.store.stamps.add(await keys.stamp());
+    await a.render('one', 'old');
+    expect(await b.show('one')).toBe('old');
+
+    await a.render('one', randomBytes(1_500_000).toString('base64'));
+
+    for (const one of [a, b, b, instance()]) expect(await one.show('one')).toBeUndefined();
+    await a.render('one', 'new');
+    expect(await b.show('one')).toBe('new');
   });
 
   describe('given a page of the build', () => {

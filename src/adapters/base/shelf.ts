@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import type { ConnectOptions, Keyspace, MissCause, SetOptions } from '../../index.js';
 import { type ClientSource, Connection } from './connection.js';
-import { isForeign, Warnings } from './warnings.js';
+import { isForeign, isRefusal, Warnings } from './warnings.js';
 
 /** Longer keys are shortened. The rest of a key's 65,535 bytes is left to namespaces. */
 const KEY_BYTES_MAX = 32_768;
@@ -46,15 +46,18 @@ export function namespaceOf(library: string, name: string | undefined): string {
 export class Shelf {
   readonly #connection: Connection;
   readonly #namespace: string;
+  /** The last set of each key that has one under way. */
+  readonly #sets: Map<string, Item>;
 
-  constructor(connection: Connection, namespace: string) {
+  constructor(connection: Connection, namespace: string, sets: Map<string, Item> = new Map()) {
+    this.#sets = sets;
     this.#connection = connection;
     this.#namespace = namespace;
   }
 
   /** The keys that begin with `name:`. */
   within(name: string): Shelf {
-    return new Shelf(this.#connection, `${this.#namespace}:${name}`);
+    return new Shelf(this.#connection, `${this.#namespace}:${name}`, this.#sets);
   }
 
   get<T>(key: string): Promise<T | undefined> {
@@ -87,13 +90,24 @@ export class Shelf {
     return this.#connection.run((client) => this.#orMiss(client.take<T>(this.#keyOf(key)), key));
   }
 
-  /** A lifetime of 0 or less has ended, and deletes the key. Without a lifetime the client's `ttl` applies. */
-  async set(...item: Item): Promise<void> {
-    await this.#connection.run((client) => this.#write(client, item));
+  /**
+   * A lifetime of 0 or less has ended, and deletes the key. Without a lifetime the client's `ttl` applies. An item that
+   * is refused deletes its key too, as in memcached: libraries swallow the error, and would serve the old value.
+   */
+  set(...item: Item): Promise<void> {
+    return this.#connection.run((client) => this.#write(client, item));
   }
 
+  /** Reports a refusal only at the end, so that no other key keeps its old value. */
   async setMany(items: readonly Item[]): Promise<void> {
-    await this.#inBatches(items, (client, item) => this.#write(client, item));
+    let refusal: unknown;
+    const defer = (error: unknown): void => {
+      if (!isRefusal(error)) throw error;
+      this.#connection.warnings.failed(error);
+      refusal ??= error;
+    };
+    await this.#inBatches(items, (client, item) => this.#write(client, item).catch(defer));
+    if (refusal !== undefined) throw refusal;
   }
 
   delete(key: string): Promise<boolean> {
@@ -138,9 +152,19 @@ export class Shelf {
     });
   }
 
-  #write(client: Keyspace, [key, value, ttlMs]: Item): Promise<unknown> {
-    if (ttlMs !== undefined && ttlMs <= 0) return client.delete(this.#keyOf(key));
-    return client.set(this.#keyOf(key), value, optionsOf(ttlMs));
+  async #write(client: Keyspace, item: Item): Promise<void> {
+    const [name, value, ttlMs] = item;
+    const key = this.#keyOf(name);
+    this.#sets.set(key, item);
+    try {
+      await (ttlMs !== undefined && ttlMs <= 0 ? client.delete(key) : client.set(key, value, optionsOf(ttlMs)));
+    } catch (error) {
+      // A later set replaces the old value itself, and the delete would undo it.
+      if (isRefusal(error) && this.#sets.get(key) === item) await client.delete(key);
+      throw error;
+    } finally {
+      if (this.#sets.get(key) === item) this.#sets.delete(key);
+    }
   }
 
   async #inBatches<T, R>(list: readonly T[], call: (client: Keyspace, one: T) => Promise<R>): Promise<R[]> {

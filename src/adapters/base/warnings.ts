@@ -35,11 +35,16 @@ const OUTAGE_CODES: readonly unknown[] = [
 /** A wrong password, certificate or kind of port; a user without the right; an option that the nodes lack. */
 const SETTINGS_CODES: readonly unknown[] = ['PROTOCOL', 'REFUSED', 'UNSUPPORTED'] satisfies HengeErrorCode[];
 const FOREIGN_CODES: readonly unknown[] = ['CORRUPT_VALUE', 'WRONG_TYPE', 'NOT_A_NUMBER'] satisfies HengeErrorCode[];
+const REFUSAL_CODES: readonly unknown[] = [
+  'VALUE_TOO_LARGE',
+  'OUT_OF_MEMORY',
+  'PROTECTED_FULL',
+  'INVALID_ARGUMENT',
+] satisfies HengeErrorCode[];
 
 /** Without a size, so that it is written once. */
 const TOO_LARGE =
-  "a value is too large and was not stored, so its key keeps the old value; see the client's option largeValues, " +
-  "and the nodes' --max-value";
+  "a value is too large and was not stored; see the client's option largeValues, and the nodes' --max-value";
 
 /** When each text was written. An app has many stores, and they meet the same trouble. */
 const writtenAt = new Map<string, number>();
@@ -113,6 +118,11 @@ export class Warnings {
 /** Whether a call has failed for what its key holds. */
 export function isForeign(error: unknown): boolean {
   return FOREIGN_CODES.includes((Object(error) as { code?: unknown }).code);
+}
+
+/** Whether a write has failed for its item, so that the cache still works, and still has the key's old value. */
+export function isRefusal(error: unknown): boolean {
+  return REFUSAL_CODES.includes((Object(error) as { code?: unknown }).code);
 }
 
 function emitWarning(text: string, code: WarningCode): void {

@@ -1,10 +1,12 @@
 /** The app's entries in the cluster. A failure rejects, and the breaker in front of these methods judges it. */
+import { AsyncResource } from 'node:async_hooks';
 import { type Keyspace, type MissCause, type Stamp, timeOfStamp } from '../../index.js';
 import type { Journal } from '../../next-journal/journal.js';
 import { now } from '../../next-journal/ledger.js';
 import { sourceKeyOf } from '../../next-journal/pages.js';
 import { tagsOf } from '../../next-journal/tags.js';
 import { LOCAL } from '../base/local.js';
+import { isRefusal } from '../base/warnings.js';
 import { Leases, WAIT_MS } from './leases.js';
 import type { Load } from './loads.js';
 import type { Copy } from './local.js';
@@ -28,6 +30,12 @@ export interface Marks {
   /** When the build rendered it. */
   readonly builtAt?: number | undefined;
 }
+
+/**
+ * Replaces an entry whose update was refused. It is of no build, so every read misses. A deleted key would look lost,
+ * and instances would bring back their local copy or the build's page.
+ */
+const REFUSED: Marks = { build: 'refused' };
 
 export interface Reading<T> {
   /** Tags that end the value besides its own. Undefined for a value that has no tags. */
@@ -117,10 +125,20 @@ export class ClusterCache {
   async write(key: string, value: object, ttl: number, tags?: readonly string[], stamp?: Stamp): Promise<void> {
     this.#held.delete(key);
     this.#noteSource(key);
-    if (tags === undefined) await this.#keys.set(key, value, { ttl, ...LOCAL });
-    else if (stamp === undefined) await this.#keys.delete(key, LOCAL);
-    else
-      await this.#keys.set(key, { ...value, since: timeOfStamp(stamp) }, { ttl, tags: tagsOf(tags), stamp, ...LOCAL });
+    try {
+      if (tags === undefined) await this.#keys.set(key, value, { ttl, ...LOCAL });
+      else if (stamp === undefined) await this.#keys.delete(key, LOCAL);
+      else
+        await this.#keys.set(
+          key,
+          { ...value, since: timeOfStamp(stamp) },
+          { ttl, tags: tagsOf(tags), stamp, ...LOCAL },
+        );
+    } catch (error) {
+      if (isRefusal(error))
+        await this.#keys.set(key, REFUSED, { ttl, ...LOCAL }).catch(() => this.#keys.delete(key, LOCAL));
+      throw error;
+    }
     await this.#leases.release(key);
   }
 
@@ -158,7 +176,8 @@ export class ClusterCache {
     this.#held.set(key, load);
     const isHeld = () => this.#held.get(key) === load;
     setTimeout(() => isHeld() && this.#held.delete(key), WAIT_MS).unref();
-    load.onEnd(() => isHeld() && this.#decline(key));
+    // The end of a response is announced outside its request's trace.
+    load.onEnd(AsyncResource.bind(() => isHeld() && this.#decline(key)));
   }
 
   /**
