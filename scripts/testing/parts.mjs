@@ -5,6 +5,7 @@
  * @typedef {object} Part
  * @property {string[]} [files] the files for vitest
  * @property {boolean} [isSlow] runs their slow tests, and not the others
+ * @property {boolean} [isNewest] runs their quick tests too, and all with npm's newest frameworks (newest.mjs)
  * @property {string} [title] runs only the tests with this in their full title
  * @property {string[][]} [scripts] scripts that end with a line `N passed, N failed`, and have no deadlines
  * @property {string[]} [programs] what scripts/programs.mjs installs beforehand
@@ -42,6 +43,10 @@ const TOPICS = {
   daemon: { names: /^(daemon|http|tls|users|dashboard|cli\b|views|usage|explain|request|exit)|certificate/ },
   cluster: { names: /./ },
 };
+
+/** The tests of the adapters, and of the manual's snippets for them. */
+const OF_ADAPTERS = /^(adapter|integrations|next|session|rate-limit|throttler|opentel|example-(ex|ne))/;
+const OF_OLD_VERSIONS = /-(releases|versions)\./;
 
 /** The store and replication, which compile as one program. The daemons' tests cover the layers above them. */
 const QUICK_NATIVE = [
@@ -90,6 +95,14 @@ export const TIERS = {
   },
   release: {
     ...Object.fromEntries(Object.keys(TOPICS).map((topic) => [topic, partOf(topic)])),
+    newest: {
+      files: FILES.filter((path) => OF_ADAPTERS.test(basename(path)) && !OF_OLD_VERSIONS.test(path)),
+      isSlow: true,
+      isNewest: true,
+      // Leaves out the old frameworks, and the comparison of the manual with the lock file.
+      title: '^(?!.*(its oldest version|with the set (?!newest)|is named in the manual))',
+      programs: ['servers', 'frameworks'],
+    },
     sanitizers: { scripts: [native('address'), native('thread')], programs: ['lua'] },
     scenes: simulations('--scenes'),
     'planted-bugs': simulations('--mutants'),

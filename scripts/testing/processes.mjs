@@ -14,10 +14,10 @@ const BACKGROUND_NICE = 14;
  * script in the foreground is shown as it runs.
  * @param {string[]} script
  */
-export function run(script, { isInBackground = false, env = {} } = {}) {
+export function run(script, { isInBackground = false, env = {}, cwd = ROOT } = {}) {
   return new Promise((resolve, reject) => {
     const stdio = ['ignore', 'pipe', isInBackground ? 'pipe' : 'inherit'];
-    const options = { cwd: ROOT, stdio, detached: isInBackground };
+    const options = { cwd, stdio, detached: isInBackground };
     const child = spawn(process.execPath, script, { ...options, env: { ...process.env, ...env } });
     if (isInBackground) leaveProcessorToOthers(child);
     let [output, transcript] = ['', ''];

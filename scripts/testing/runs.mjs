@@ -7,6 +7,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { sumOf } from '../totals.mjs';
+import { copyWithNewest } from './newest.mjs';
 import { IS_VERBOSE, run } from './processes.mjs';
 
 /** A step that ends without having said how many failed counts as this. */
@@ -19,16 +20,19 @@ const SLOW = '(slow && !smoke)';
  * @param {string[]} words further arguments for vitest
  * @returns {Promise<Result>}
  */
-export async function runVitest({ files, isSlow = false, title, releases = 'none' }, words) {
+export async function runVitest({ files, isSlow = false, isNewest = false, title, releases = 'none' }, words) {
+  const cwd = isNewest ? copyWithNewest() : undefined;
+  if (isNewest && cwd === undefined) return FAILED_WHOLE;
   const shown = IS_VERBOSE ? 'default' : './scripts/testing/short-reporter.mjs';
   const options = [
-    `--tagsFilter=${isSlow ? '' : '!'}${SLOW}`,
+    ...(isNewest ? [] : [`--tagsFilter=${isSlow ? '' : '!'}${SLOW}`]),
     ...(title === undefined ? [] : [`--testNamePattern=${title}`]),
     ...[shown, './scripts/testing/totals-reporter.mjs'].map((name) => `--reporter=${name}`),
   ];
   const env = { HENGE_TIER: isSlow ? 'slow' : 'main', HENGE_FILES: files.join(), HENGE_RELEASES: releases };
   const { status, report } = await runReporting(['node_modules/vitest/vitest.mjs', 'run', ...words, ...options], {
     env,
+    cwd,
   });
   return withStatus(report ?? FAILED_WHOLE, status);
 }
