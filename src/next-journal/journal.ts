@@ -44,8 +44,16 @@ export interface History {
   readonly rows: readonly Row[];
 }
 
+interface Sending {
+  /** Other regions do not hear of it. */
+  readonly local?: boolean;
+  readonly keys?: Keyspace | undefined;
+}
+
 export class Journal {
   readonly #keys: Keyspace;
+  /** The same keys, for work that belongs to no request, and so to no trace. */
+  readonly background: Keyspace;
   /** All rows that this process has read. They outlast a cluster that loses its data. */
   readonly ledger: Ledger = new Ledger();
   #text = '';
@@ -61,6 +69,7 @@ export class Journal {
 
   constructor(keys: Keyspace) {
     this.#keys = keys;
+    this.background = keys.untraced();
   }
 
   get isRead(): boolean {
@@ -87,15 +96,15 @@ export class Journal {
   async follow(): Promise<never> {
     for (;;) {
       // Requests report an outage.
-      await this.#poll().catch(() => undefined);
+      await this.#poll(this.background).catch(() => undefined);
       await sleep(POLL_MS, { ref: false });
     }
   }
 
   /** Takes a stamp, and reads the invalidations up to it. */
-  async sync(): Promise<Stamp> {
-    const stamp = await this.#stamp();
-    if (this.#reading?.stamp !== stamp) this.#reading = { stamp, done: this.#readUpTo(stamp) };
+  async sync(keys: Keyspace = this.#keys): Promise<Stamp> {
+    const stamp = await this.#stamp(keys);
+    if (this.#reading?.stamp !== stamp) this.#reading = { stamp, done: this.#readUpTo(keys, stamp) };
     await this.#reading.done;
     return stamp;
   }
@@ -110,22 +119,31 @@ export class Journal {
     return this.#keys.touch(JOURNAL_KEY, TTL_MS, { deadlineMs: APPEND_MS });
   }
 
-  invalidate(tags: readonly string[], staleMs: number, local = false): Promise<void> {
+  invalidate(
+    tags: readonly string[],
+    staleMs: number,
+    { local = false, keys = this.#keys }: Sending = {},
+  ): Promise<void> {
     const options = { deadlineMs: INVALIDATION_MS, local, ...(staleMs > 0 && { staleFor: staleMs }) };
-    return this.record(tags, staleMs, () => this.#keys.invalidateTags(tags, options));
+    return this.record(tags, staleMs, () => keys.invalidateTags(tags, options), keys);
   }
 
   /** Lists the invalidation that `run` makes. */
-  async record(tags: readonly string[], staleMs: number, run: () => Promise<void>): Promise<void> {
-    const from = timeOfStamp(await this.#stamp());
+  async record(
+    tags: readonly string[],
+    staleMs: number,
+    run: () => Promise<void>,
+    keys: Keyspace = this.#keys,
+  ): Promise<void> {
+    const from = timeOfStamp(await this.#stamp(keys));
     const rowsAt = (at: number) => tags.map((tag) => rowOf(tag, at, staleMs));
     // The span of a concurrent invalidation may cover this one, so rows must be there before the clock moves.
-    await this.#append(rowsAt(Math.max(from + STEP_MS, Math.floor(now()) - SKEW_MS)));
+    await this.#append(keys, rowsAt(Math.max(from + STEP_MS, Math.floor(now()) - SKEW_MS)));
     await run();
-    const to = timeOfStamp(await this.#keys.stamp());
+    const to = timeOfStamp(await keys.stamp());
     const rows = rowsAt(to);
     for (const row of rows) this.ledger.add(row);
-    await this.#append([...rows, [from, to]]);
+    await this.#append(keys, [...rows, [from, to]]);
   }
 
   get #vouchesSince(): number {
@@ -133,43 +151,43 @@ export class Journal {
   }
 
   /** The first request begins a journal, because only that tells the app's folder with its history. */
-  async #poll(): Promise<void> {
-    if (this.isRead || (await this.#keys.stamp({ create: false }))) await this.sync();
-    if (this.#mayLackRows) await this.#complete();
+  async #poll(keys: Keyspace): Promise<void> {
+    if (this.isRead || (await keys.stamp({ create: false }))) await this.sync(keys);
+    if (this.#mayLackRows) await this.#complete(keys);
   }
 
   /** Adds the rows that the key lacks for the time for which it vouches. An instance that knew less has begun it. */
-  async #complete(): Promise<void> {
+  async #complete(keys: Keyspace): Promise<void> {
     const listed = new Ledger();
     const [first] = joined(parseInto(listed, this.#text));
     if (first === undefined) return;
     this.#mayLackRows = false;
     const lacking = this.ledger.rows.filter((row) => timeOfRow(row) > first[0] && !listed.has(row));
     if (lacking.length === 0) return;
-    await this.#append(lacking);
+    await this.#append(keys, lacking);
     // Instances read the key only after the clock has moved.
-    await this.invalidate([ANY_TAG], 0, true);
+    await this.invalidate([ANY_TAG], 0, { local: true, keys });
   }
 
-  async #stamp(): Promise<Stamp> {
-    return (await this.#keys.stamp({ create: false })) ?? this.#begin();
+  async #stamp(keys: Keyspace): Promise<Stamp> {
+    return (await keys.stamp({ create: false })) ?? this.#begin(keys);
   }
 
   /** The namespace is new or has lost its data, so all that anybody can tell is what this process knows. */
-  async #begin(): Promise<Stamp> {
+  async #begin(keys: Keyspace): Promise<Stamp> {
     const from = this.rowsSince;
-    const stamp = await this.#keys.stamp();
-    await this.#append([...this.ledger.rows, [from, timeOfStamp(stamp)]]);
+    const stamp = await keys.stamp();
+    await this.#append(keys, [...this.ledger.rows, [from, timeOfStamp(stamp)]]);
     return stamp;
   }
 
-  async #readUpTo(stamp: Stamp): Promise<void> {
+  async #readUpTo(keys: Keyspace, stamp: Stamp): Promise<void> {
     const clockMs = timeOfStamp(stamp);
     let isSettled = false;
     try {
       for (let waits = 0; !isSettled && waits <= GAP_WAITS_MAX; waits++) {
         if (waits > 0) await sleep(GAP_WAIT_MS);
-        this.#take(await this.#keys.get(JOURNAL_KEY, { uncounted: true }));
+        this.#take(await keys.get(JOURNAL_KEY, { uncounted: true }));
         isSettled = completeSince(this.#spans, clockMs) < now() - GAP_YOUNG_MS;
       }
     } finally {
@@ -187,19 +205,18 @@ export class Journal {
     this.#text = text;
   }
 
-  async #append(lines: readonly (Row | Span)[]): Promise<void> {
+  async #append(keys: Keyspace, lines: readonly (Row | Span)[]): Promise<void> {
     const options = { ttl: TTL_MS, deadlineMs: APPEND_MS, local: true };
     try {
-      if ((await this.#keys.append(JOURNAL_KEY, textOf(lines), options)) <= BYTES_MAX) return;
-      const entry = await this.#keys.getEntry<string>(JOURNAL_KEY, { uncounted: true });
-      if (entry === undefined || !(await this.#keys.delete(JOURNAL_KEY, { ifVersion: entry.version, local: true })))
-        return;
+      if ((await keys.append(JOURNAL_KEY, textOf(lines), options)) <= BYTES_MAX) return;
+      const entry = await keys.getEntry<string>(JOURNAL_KEY, { uncounted: true });
+      if (entry === undefined || !(await keys.delete(JOURNAL_KEY, { ifVersion: entry.version, local: true }))) return;
       this.#take(entry.value);
       const ledger = new Ledger();
       const spans = joined(parseInto(ledger, entry.value));
       const kept = spans.map(([from, to]): Span => [Math.max(from, ledger.forgottenUntil), to]);
       // A set would compress the text, and nothing could be appended to it.
-      await this.#keys.append(JOURNAL_KEY, textOf([...ledger.rows, ...kept]), options);
+      await keys.append(JOURNAL_KEY, textOf([...ledger.rows, ...kept]), options);
     } catch {
       // This leaves a gap, which is safe. The invalidation itself must go on.
     }

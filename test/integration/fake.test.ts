@@ -23,7 +23,7 @@ import { NODE_KINDS, type ServedNode, startNode } from '../support/dev-node.js';
 import { until } from '../support/steady-time.js';
 
 /** Parts of the client that applications do not call. */
-const INTERNAL = ['constructor', 'operate', 'client', 'behind', 'inBulk', 'addressOf', 'reportRead'];
+const INTERNAL = ['constructor', 'operate', 'client', 'behind', 'inBulk', 'addressOf', 'reportRead', 'untraced'];
 
 async function failureOf(promise: Promise<unknown>): Promise<unknown> {
   const error = await promise.then(

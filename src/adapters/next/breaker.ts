@@ -4,7 +4,7 @@
  */
 
 import { sleep } from '../../client/base/real-time.js';
-import { HengeError, type HengeErrorCode } from '../../index.js';
+import { HengeError, type HengeErrorCode, type Keyspace } from '../../index.js';
 import type { Journal } from '../../next-journal/journal.js';
 import { ROOT_TAG, TAGS_MAX } from '../../next-journal/tags.js';
 import { reasonOf } from '../../protocol/failure.js';
@@ -91,7 +91,7 @@ export class Breaker {
     if (!this.#isOpen) await this.#deliver().catch((error) => this.#open(error));
   }
 
-  async #deliver(): Promise<void> {
+  async #deliver(keys?: Keyspace): Promise<void> {
     const sending = this.#pending;
     this.#pending = new Map();
     this.#sendingCount += sending.size;
@@ -101,7 +101,7 @@ export class Breaker {
         const tags = [...sending.keys()].filter((tag) => sending.get(tag) === staleMs);
         while (tags.length > 0) {
           const batch = tags.splice(0, TAGS_MAX);
-          await this.#journal.invalidate(batch, staleMs);
+          await this.#journal.invalidate(batch, staleMs, { keys });
           for (const tag of batch) sending.delete(tag);
         }
       }
@@ -119,11 +119,12 @@ export class Breaker {
   }
 
   async #recover(): Promise<void> {
+    const { background } = this.#journal;
     for (;;) {
       try {
-        await this.#journal.sync();
+        await this.#journal.sync(background);
         await this.#delivery;
-        while (this.#pending.size > 0) await this.#deliver();
+        while (this.#pending.size > 0) await this.#deliver(background);
         break;
       } catch {
         await sleep(RETRY_MS, { ref: false });

@@ -1,5 +1,4 @@
 /** Makes the handlers, once for each process. */
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { join, resolve } from 'node:path';
 import { now } from '../../next-journal/ledger.js';
 import { hashOf } from '../../next-journal/tags.js';
@@ -9,6 +8,7 @@ import { connect, placeOfApp } from './environment.js';
 import { FunctionCache } from './functions.js';
 import { Loads } from './loads.js';
 import { Log } from './log.js';
+import { captureOutside } from './outside.js';
 import { ResponseCache } from './responses.js';
 import { Retries } from './retries.js';
 import { emptyShellOf } from './shells.js';
@@ -35,7 +35,7 @@ function makeHandlers(): Handlers | undefined {
   if (process.env.NEXT_PHASE === 'phase-production-build') return undefined;
   const log = new Log();
   warnOfNewNext(log.warnings);
-  const store = new Store(connect(log), log, AsyncLocalStorage.snapshot());
+  const store = new Store(connect(log), log, captureOutside());
   const [loads, retries] = [new Loads(), new Retries()];
   const builds = new Map<string, Build | undefined>();
   let lastDir: string | undefined;

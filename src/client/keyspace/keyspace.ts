@@ -105,6 +105,13 @@ export class Keyspace<V = unknown> {
     return new Keyspace(this.#parts, this.#prefix + prefix, this.#client);
   }
 
+  /** @internal For adapters' background work: the same keys, whose calls are not published on `henge:command`. */
+  untraced(): Keyspace<V> {
+    const keys = this.behind('');
+    keys.#traced = keys.#operations;
+    return keys;
+  }
+
   /** The value, or undefined if the key is missing. */
   get<T extends V = V>(key: Key, options?: GetOptions): Promise<T | (unknown extends V ? never : V) | undefined> {
     return this.#calls.get<T>(key, options);

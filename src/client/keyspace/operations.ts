@@ -8,6 +8,7 @@
 
 import { Encoding, IF_UNWRAPPED_AT, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { abortable } from '../base/abort.js';
+import type { AppShare } from '../base/app-share.js';
 import { checkOptions } from '../base/arguments.js';
 import { backgroundOf } from '../base/background.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
@@ -217,8 +218,8 @@ export class Operations {
     );
   }
 
-  async setStream(key: Key, source: ByteSource, options: SetOptions = {}): Promise<unknown> {
-    const write = (steps?: Steps): Promise<unknown> => setStream(this.#space(steps), key, source, options);
+  async setStream(key: Key, source: ByteSource, options: SetOptions = {}, share?: AppShare): Promise<unknown> {
+    const write = (steps?: Steps): Promise<unknown> => setStream(this.#space(steps), key, source, options, share);
     // A wrong key is refused there, where the source is also closed.
     const isKey = typeof key === 'string' || key instanceof Uint8Array;
     return isKey ? this.#parts.queues.stream(joinKeys(this.#prefix, key), write) : write();

@@ -7,6 +7,7 @@
  */
 
 import { tracingChannel } from 'node:diagnostics_channel';
+import { type AppShare, addAppTime, awaitApp } from '../base/app-share.js';
 import { appNow } from '../base/moment.js';
 import type { Entry } from '../calls/answer.js';
 import type { ReadNote, ReadOutcome } from '../reading/counts.js';
@@ -35,6 +36,10 @@ export interface CommandContext {
   outcomes?: Partial<Record<ReadOutcome, number>>;
   /** Duration of the loader that `getOrSet` waited for, if it ran in this client. */
   loadSeconds?: number;
+  /** Time spent waiting for the app: any process's loader, a lock's callback, a source of data, a scan's loop. */
+  appSeconds?: number;
+  /** `error` came from a loader, a lock's callback or a stream's source, even if it is a HengeError. */
+  isAppError?: boolean;
   /** What the call resolved to. */
   result?: unknown;
   /** What the call rejected with. */
@@ -90,6 +95,8 @@ export function traced(operations: KeyOperations, client: object): Commands {
   const trace = (command: Command, words: unknown[]): Promise<unknown> => {
     const context = KEYS[command] === 'one' ? contextOf(command, 1, words[0]) : contextOf(command);
     if (KEYS[command] === 'many') words[0] = counted(words[0], context);
+    if (command === 'setStream') words[3] = context;
+    if (command === 'withLock') words[1] = timed(words[1], context);
     const method = operations[command] as (...words: unknown[]) => Promise<unknown>;
     if (READS.has(command) && !(words.at(-1) as GetOptions | undefined)?.uncounted) {
       const read = (note: ReadNote) => method.call(operations, ...words, note);
@@ -105,8 +112,15 @@ export function traced(operations: KeyOperations, client: object): Commands {
   return { ...Object.fromEntries(commands), scan };
 }
 
+/** Anything but a function is left for the call to refuse. */
+function timed(callback: unknown, share: AppShare): unknown {
+  return typeof callback === 'function' ? (given: unknown) => awaitApp(share, () => callback(given)) : callback;
+}
+
+type Counts = AppShare & { keyCount: number | undefined };
+
 /** Counts the items of a bulk call. Returns them as they are, unless only reading them tells their number. */
-function counted(items: unknown, context: { keyCount: number | undefined }): unknown {
+function counted(items: unknown, context: Counts): unknown {
   context.keyCount = 0;
   if (typeof items !== 'object' || items === null) return items;
   if (Array.isArray(items)) context.keyCount = items.length;
@@ -116,11 +130,14 @@ function counted(items: unknown, context: { keyCount: number | undefined }): unk
   return items;
 }
 
-function* counting(items: Iterable<unknown>, context: { keyCount: number | undefined }): Generator<unknown> {
+function* counting(items: Iterable<unknown>, context: Counts): Generator<unknown> {
   let count = 0;
+  let askedAt = appNow();
   for (const item of items) {
+    addAppTime(context, appNow() - askedAt);
     context.keyCount = ++count;
     yield item;
+    askedAt = appNow();
   }
 }
 
@@ -130,6 +147,8 @@ function withOutcome(read: (note: ReadNote) => Promise<unknown>, context: Comman
   const ended = (hasFailed: boolean, result?: unknown): void => {
     const { command, keyCount = 0 } = context;
     if (note.loadSeconds !== undefined) context.loadSeconds = note.loadSeconds;
+    if (note.appSeconds !== undefined) context.appSeconds = note.appSeconds;
+    if (note.isAppError) context.isAppError = true;
     if (command === 'getMany')
       context.outcomes = hasFailed ? { failed: keyCount } : outcomesOf(result as unknown[], note);
     else context.outcome = hasFailed ? 'failed' : (note.outcome ?? outcomeOf(command, result, note));
@@ -166,7 +185,14 @@ async function* traceWalk<T>(walk: AsyncGenerator<T>, begin: () => CommandContex
   commandChannel.start.publish(context);
   commandChannel.end.publish(context);
   try {
-    yield* walk;
+    for await (const found of walk) {
+      const yieldedAt = appNow();
+      try {
+        yield found;
+      } finally {
+        addAppTime(context, appNow() - yieldedAt);
+      }
+    }
   } catch (error) {
     context.error = error;
     commandChannel.error.publish(context);

@@ -2,6 +2,7 @@
 
 import { Purpose, RequestFlag } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
+import type { AppShare } from '../base/app-share.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
 import { Draft } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
@@ -25,11 +26,17 @@ export interface Space {
   readonly set: (key: Key, value: Encoded, options: SetOptions) => Promise<unknown>;
 }
 
-export function setStream(space: Space, given: Key, source: ByteSource, options: SetOptions): Promise<unknown> {
+export function setStream(
+  space: Space,
+  given: Key,
+  source: ByteSource,
+  options: SetOptions,
+  share?: AppShare,
+): Promise<unknown> {
   const { parts, prefix } = space;
   const { settings, large } = parts;
   // All arguments are checked before the source is read.
-  const written = writeStream(large, source, async () => {
+  const begin = async () => {
     const key = ownKey(given);
     const deadlineMs = deadlineOf(options, settings.deadlineMs, SET_OPTIONS);
     const { signal, ...rest } = options;
@@ -44,8 +51,8 @@ export function setStream(space: Space, given: Key, source: ByteSource, options:
     const store = async (value: Encoded): Promise<unknown> => space.set(key, value, rest);
     const isProtected = (draft.flags & RequestFlag.PROTECT) !== 0;
     return { key: joinKeys(prefix, key), deadlineMs, level, isProtected, signal, store };
-  });
-  return large.during(written);
+  };
+  return large.during(writeStream(large, source, begin, share));
 }
 
 export function getStream(space: Space, given: Key, options: GetOptions) {

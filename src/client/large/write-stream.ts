@@ -2,6 +2,7 @@
 
 import { Encoding } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
+import { type AppShare, awaitApp } from '../base/app-share.js';
 import { shown } from '../base/arguments.js';
 import { wrongArgument } from '../base/errors.js';
 import type { Encoded } from '../codec/codec.js';
@@ -25,8 +26,9 @@ export async function writeStream(
   large: LargeValues,
   source: ByteSource,
   begin: () => Promise<StreamWrite>,
+  share?: AppShare,
 ): Promise<unknown> {
-  const pieces = new Pieces(source);
+  const pieces = new Pieces(source, share);
   let upload: Upload | undefined;
   let write: StreamWrite;
   try {
@@ -62,7 +64,10 @@ class Pieces {
   #rest: Uint8Array = new Uint8Array();
   #isDone = false;
 
-  constructor(source: ByteSource) {
+  constructor(
+    source: ByteSource,
+    private readonly share: AppShare | undefined,
+  ) {
     if (typeof (source as Partial<ReadableStream>)?.getReader === 'function') {
       const reader = (source as ReadableStream).getReader();
       this.#next = () => reader.read();
@@ -101,7 +106,8 @@ class Pieces {
   }
 
   async #read(signal: AbortSignal | undefined): Promise<Uint8Array> {
-    const { done, value } = await (signal === undefined ? this.#next() : abortable(this.#next(), signal));
+    const next = () => (signal === undefined ? this.#next() : abortable(this.#next(), signal));
+    const { done, value } = await (this.share === undefined ? next() : awaitApp(this.share, next));
     this.#isDone = done === true;
     if (this.#isDone) return new Uint8Array();
     if (typeof value === 'string') return Buffer.from(value);

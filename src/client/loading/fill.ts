@@ -117,6 +117,10 @@ export class Fill<T = unknown> {
   stamp = Number.POSITIVE_INFINITY;
   /** Undefined until this fill's loader has ended. */
   loadSeconds: number | undefined;
+  #hasLoaderFailed = false;
+  /** The waits for loaders that have ended, and the start of the present one. */
+  #waitedMs = 0;
+  #waitsSince: number | undefined;
   #lease = NO_LEASE;
   #isLeaseOver = false;
   #read: KeyRead;
@@ -141,6 +145,16 @@ export class Fill<T = unknown> {
   get signal(): AbortSignal {
     this.#controller ??= new AbortController();
     return this.#controller.signal;
+  }
+
+  /** How long this fill has waited for loaders: its own, those ahead of it, and those of other processes. */
+  get appMs(): number {
+    return this.#waitedMs + (this.#waitsSince === undefined ? 0 : appNow() - this.#waitsSince);
+  }
+
+  /** Whether a caller that fails now does so because of a loader. */
+  get isAppAtFault(): boolean {
+    return this.#hasLoaderFailed || this.#waitsSince !== undefined;
   }
 
   /** Aborts the loader, if it heeds its signal. */
@@ -220,11 +234,18 @@ export class Fill<T = unknown> {
       this.load.checkMayWaitFor(other);
       this.load.waitFor(other);
     }
+    if (other !== undefined || this.#lease.isTaken) this.#waitsSince = appNow();
     try {
       await abortable(ended, this.signal);
     } finally {
+      this.#endWait(appNow());
       if (other !== undefined) this.load.stopWaitingFor(other);
     }
+  }
+
+  #endWait(now: number): void {
+    this.#waitedMs += now - (this.#waitsSince ?? now);
+    this.#waitsSince = undefined;
   }
 
   async #loadAndStore(): Promise<Outcome> {
@@ -247,7 +268,10 @@ export class Fill<T = unknown> {
         return { cacheError };
       }
       const turn = base.turns.acquire(load);
-      if (turn !== undefined) await turn;
+      if (turn !== undefined) {
+        this.#waitsSince = appNow();
+        await turn;
+      }
       const value = await this.#runLoader(tags);
       const ending = tags.end();
       const stamped = ending !== undefined && 'then' in ending ? await ending : ending;
@@ -276,11 +300,15 @@ export class Fill<T = unknown> {
     const deadlineMs = loadDeadlineMsOf(task.options, base.settings);
     const isRefresh = this.start.isRefresh === true;
     const startedAt = appNow();
+    this.#waitsSince ??= startedAt;
     return new Promise((resolve, reject) => {
       const end = (hasFailed: boolean, result: unknown): void => {
         if (this.loadSeconds !== undefined) return;
         cancelLimit();
-        const seconds = (appNow() - startedAt) / 1_000;
+        const endedAt = appNow();
+        const seconds = (endedAt - startedAt) / 1_000;
+        this.#endWait(endedAt);
+        this.#hasLoaderFailed = hasFailed;
         this.loadSeconds = seconds;
         load.leave();
         base.turns.release(load);

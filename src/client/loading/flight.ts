@@ -21,6 +21,7 @@
 import { isUtf8 } from 'node:buffer';
 import { Purpose } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
+import { addAppTime } from '../base/app-share.js';
 import { backgroundOf, resultOf } from '../base/background.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
@@ -271,6 +272,7 @@ export class Flights {
     const waiter = Load.current;
     let outcome: Outcome;
     if (task.note !== undefined) task.note.outcome = 'loaded';
+    const appMsBefore = task.note === undefined ? 0 : fill.appMs;
     fill.callers++;
     waiter?.waitFor(fill.load);
     void task.background?.add(flight.outcome);
@@ -278,6 +280,7 @@ export class Flights {
       signal?.throwIfAborted();
       outcome = await (signal === undefined ? flight.outcome : abortable(flight.outcome, signal));
     } catch (error) {
+      if (task.note !== undefined && fallback === undefined) task.note.isAppError = fill.isAppAtFault;
       if (signal?.aborted && --fill.callers === 0) {
         this.#close(task.id, flight);
         fill.abort(signal.reason);
@@ -286,7 +289,10 @@ export class Flights {
       if (!signal?.aborted) this.#reportFailure(task, flight, fallback, error);
       return servedStale(task, fallback.value);
     } finally {
-      if (task.note !== undefined) task.note.loadSeconds = fill.loadSeconds;
+      if (task.note !== undefined) {
+        task.note.loadSeconds = fill.loadSeconds;
+        addAppTime(task.note, fill.appMs - appMsBefore);
+      }
       waiter?.stopWaitingFor(fill.load);
     }
     if ('cacheError' in outcome) return this.#withoutCache(task, outcome.cacheError, fallback);

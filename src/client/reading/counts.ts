@@ -5,6 +5,7 @@
  */
 
 import { type MissCause, Purpose, RequestFlag } from '../../protocol/index.js';
+import type { AppShare } from '../base/app-share.js';
 import type { Key } from '../base/key.js';
 import { CORRECTIONS } from '../connection/read-reports.js';
 import { chunkCountOf, type Head } from '../large/head.js';
@@ -28,7 +29,7 @@ export const ON_UNUSABLE = Symbol.for('henge.read.onUnusable');
 export type OnUnusable = (cause: MissCause) => void;
 
 /** What the result of a traced read does not show. */
-export interface ReadNote {
+export interface ReadNote extends AppShare {
   nearHits: number;
   outcome?: ReadOutcome;
   loadSeconds?: number | undefined;

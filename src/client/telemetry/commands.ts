@@ -1,10 +1,12 @@
 /** Calls as subscribers of the channel `henge:command` see them. Metrics and OpenTelemetry are such subscribers. */
 
-import { HengeError } from '../base/errors.js';
+import { HengeError, type HengeErrorCode } from '../base/errors.js';
 import { appNow } from '../base/moment.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { type CommandContext, commandChannel } from '../keyspace/tracing.js';
 import type { ReadOutcome } from '../reading/counts.js';
+
+const LOADER_CODES: readonly HengeErrorCode[] = ['LOAD_CYCLE', 'LOAD_DEADLINE', 'LOADS_FULL'];
 
 /** The context of a call. Subscribers get the same object in all events of the call. */
 export interface HengeCommand extends CommandContext {
@@ -26,6 +28,11 @@ export function watchCommands(ended: (call: HengeCommand, seconds: number) => vo
 export function errorTypeOf(error: unknown): string {
   if (error instanceof HengeError) return error.code;
   return error instanceof Error ? error.name : typeof error;
+}
+
+/** The error of a call, unless the app's own code has caused it. */
+export function cacheErrorOf({ error, isAppError }: HengeCommand): HengeError | undefined {
+  return error instanceof HengeError && !isAppError && !LOADER_CODES.includes(error.code) ? error : undefined;
 }
 
 /** How many keys of a call have ended in which way; empty if it reads no values. */

@@ -1,6 +1,8 @@
 /**
  * What `import { instrument } from 'henge/opentelemetry'` gives: spans and metrics of all clients in this process, by
  * OpenTelemetry's conventions for databases. The app installs @opentelemetry/api, and its SDK decides where they go.
+ *
+ * A call's span and duration tell only of the cache. They leave out the time and the errors of the app's own code.
  */
 
 import {
@@ -15,7 +17,7 @@ import {
 } from '@opentelemetry/api';
 import { endpointOf } from '../base/address.js';
 import { boundedLabels } from '../keyspace/labels.js';
-import { errorTypeOf, type HengeCommand, readsOf, watchCommands } from './commands.js';
+import { cacheErrorOf, errorTypeOf, type HengeCommand, readsOf, watchCommands } from './commands.js';
 import { watchLoads } from './loads.js';
 
 /** Where `instrument` sends spans and metrics. */
@@ -41,30 +43,29 @@ export function instrument(options: InstrumentOptions = {}): () => void {
     if (made?.provider !== provider) made = instrumentsIn(provider);
     return made;
   };
-  const stopCalls = watchCommands((call, seconds) => {
-    const { command, address, namespace, startedAt, error } = call;
+  const stopCalls = watchCommands((call, wholeSeconds) => {
+    const { command, address, namespace, startedAt, appSeconds = 0 } = call;
+    const seconds = Math.max(wholeSeconds - appSeconds, 0);
+    const error = cacheErrorOf(call);
     const { durations, reads } = instruments();
-    const attributes = attributesOf(call);
     const labels = labelsOf(namespace);
+    const attributes = Object.assign(attributesOf(call), labels);
+    if (error !== undefined) attributes['error.type'] = error.code;
     durations.record(seconds, attributes);
     for (const [outcome, count] of readsOf(call)) reads.add(count, { ...labels, 'henge.outcome': outcome });
     // The active context is still the caller's, so the span becomes a child of the caller's span.
     const span = tracer.startSpan(address === undefined ? command : `${command} ${address}`, {
       kind: SpanKind.CLIENT,
       startTime: startedAt,
-      attributes: { ...attributes, ...labels, ...detailsOf(call) },
+      attributes: { ...attributes, ...detailsOf(call) },
     });
-    if (error !== undefined) {
-      span.setStatus({ code: SpanStatusCode.ERROR, message: messageOf(error) });
-    }
+    if (error !== undefined) span.setStatus({ code: SpanStatusCode.ERROR, message: error.message });
     span.end(startedAt + seconds * 1_000);
   });
   const stopLoads = watchLoads((load) => {
     const attributes = labelsOf(load.namespace);
     if ('error' in load) attributes['error.type'] = errorTypeOf(load.error);
     instruments().loads.record(load.seconds, attributes);
-    // The span of the call tells all about other loads.
-    if (!load.isRefresh && !('error' in load)) return;
     const span = tracer.startSpan(load.isRefresh ? 'refresh' : 'load', { startTime: load.startedAt, attributes });
     if ('error' in load) span.setStatus({ code: SpanStatusCode.ERROR });
     span.end(load.startedAt + load.seconds * 1_000);
@@ -73,15 +74,6 @@ export function instrument(options: InstrumentOptions = {}): () => void {
     stopCalls();
     stopLoads();
   };
-}
-
-/** A loader may throw anything, and an exception in a subscriber would end the process. */
-function messageOf(error: unknown): string {
-  try {
-    return error instanceof Error ? error.message : String(error);
-  } catch {
-    return typeof error;
-  }
 }
 
 function instrumentsIn(provider: MeterProvider) {
@@ -97,18 +89,18 @@ function instrumentsIn(provider: MeterProvider) {
 }
 
 /** The attributes that only spans have. */
-function detailsOf({ keyCount = 0, outcome, outcomes = {}, loadSeconds }: HengeCommand): Attributes {
+function detailsOf({ keyCount = 0, outcome, outcomes = {}, loadSeconds, appSeconds }: HengeCommand): Attributes {
   const details: Attributes = {};
   if (keyCount > 1) details['db.operation.batch.size'] = keyCount;
   if (outcome !== undefined) details['henge.outcome'] = outcome;
   if (loadSeconds !== undefined) details['henge.load.duration'] = loadSeconds;
+  if (appSeconds !== undefined) details['henge.app.duration'] = appSeconds;
   for (const [name, count] of Object.entries(outcomes)) if (count > 0) details[`henge.outcomes.${name}`] = count;
   return details;
 }
 
-function attributesOf({ command, address, error }: HengeCommand): Attributes {
+function attributesOf({ command, address }: HengeCommand): Attributes {
   const attributes: Attributes = { 'db.system.name': 'henge', 'db.operation.name': command };
-  if (error !== undefined) attributes['error.type'] = errorTypeOf(error);
   if (address === undefined) return attributes;
   const endpoint = endpointOf(address);
   if ('path' in endpoint) return { ...attributes, 'server.address': endpoint.path };

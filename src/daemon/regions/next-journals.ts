@@ -30,7 +30,7 @@ export const nextJournalsOf = (cache: Henge): Journals => ({
       });
     }
     const endAll = async (): Promise<void> => {
-      for (const scope of scopes) await new Journal(cache.behind(scope)).invalidate([ROOT_TAG], 0, true);
+      for (const scope of scopes) await new Journal(cache.behind(scope)).invalidate([ROOT_TAG], 0, { local: true });
     };
     // The first row is for a relay that stops halfway: the next one may find no journal.
     await endAll();

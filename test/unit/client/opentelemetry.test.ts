@@ -1,4 +1,5 @@
 /** Spans and metrics as OpenTelemetry's SDK receives them. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { context, metrics, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import {
@@ -8,9 +9,10 @@ import {
   PeriodicExportingMetricReader,
 } from '@opentelemetry/sdk-metrics';
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
-import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { instrument } from '../../../src/client/telemetry/opentelemetry.js';
 import { fakeHenge } from '../../../src/client/testing/index.js';
+import { HengeError, type Keyspace } from '../../../src/index.js';
 
 const SERVER = { 'db.system.name': 'henge', 'server.address': 'fake', 'server.port': 7411 };
 
@@ -66,7 +68,7 @@ it("a call is a span by the conventions for databases, and a child of its caller
   expect(get?.parentSpanContext).toBeUndefined();
 });
 
-it('a span lasts as long as its call, by the clock of the machine', async () => {
+it('the span of a loader lasts as long as that, by the clock of the machine', async () => {
   const before = Date.now();
   await fakeHenge().getOrSet('k', () => new Promise((resolve) => setTimeout(resolve, 20, 'loaded')));
   const [span] = spans.getFinishedSpans();
@@ -124,6 +126,7 @@ it('spans and metrics have outcomes and loaders by namespace, and no key', async
   await expect(shop.increment('secret')).rejects.toThrow();
   const seen = spans.getFinishedSpans().map(({ name, attributes, status }) => ({ name, ...attributes, ...status }));
   expect(seen).toMatchObject([
+    { name: 'load', code: SpanStatusCode.UNSET },
     { 'db.namespace': 'shop', 'henge.outcome': 'loaded', 'henge.load.duration': expect.any(Number) },
     { name: 'load', 'error.type': 'TypeError', code: SpanStatusCode.ERROR },
     { 'henge.outcome': 'stale' },
@@ -136,4 +139,54 @@ it('spans and metrics have outcomes and loaders by namespace, and no key', async
   const point = (more: object) => expect.objectContaining({ attributes: { 'db.namespace': 'shop', ...more } });
   expect(pointsOf('henge.client.reads')).toContainEqual(point({ 'henge.outcome': 'stale' }));
   expect(pointsOf('henge.client.load.duration')).toContainEqual(point({ 'error.type': 'TypeError' }));
+});
+
+/** Calls that run `work` as code of the app. */
+const WITH_APP_CODE: Record<string, (cache: Keyspace, work: () => string) => Promise<unknown>> = {
+  getOrSet: (cache, work) => Promise.allSettled([1, 2].map(() => cache.getOrSet('new', () => nextTurn().then(work)))),
+  withLock: (cache, work) => cache.withLock('job', work),
+  setStream: (cache, work) =>
+    cache.setStream(
+      'k',
+      (async function* () {
+        yield work();
+      })(),
+    ),
+  async scan(cache, work) {
+    for await (const _ of cache.scan()) work();
+  },
+};
+
+describe.for(Object.entries(WITH_APP_CODE))('%s', ([command, call]) => {
+  it.for([
+    ['succeeds', undefined],
+    ['throws', new TypeError('secret')],
+    ['throws the error of another call', new HengeError('DEADLINE', 'secret')],
+  ] as const)("reports neither the time nor the error of the app's code that %s", async ([, error]) => {
+    await using cache = fakeHenge({ largeValues: true });
+    const keys = cache.namespace('own');
+    await keys.set('k', 1);
+    spans.reset();
+    using clock = vi.spyOn(performance, 'now').mockReturnValue(Math.ceil(performance.now()));
+
+    await call(keys, () => {
+      clock.mockReturnValue(performance.now() + 2_000);
+      if (error) throw error;
+      return 'value';
+    }).catch((thrown) => expect(thrown).toBe(error));
+
+    const calls = spans.getFinishedSpans().filter(({ kind }) => kind === SpanKind.CLIENT);
+    const wanted = {
+      duration: [0, 0],
+      status: { code: SpanStatusCode.UNSET },
+      attributes: { 'henge.app.duration': 2 },
+    };
+    expect(calls).toMatchObject(command === 'getOrSet' ? [wanted, wanted] : [wanted]);
+    const points = (await reader.collect()).resourceMetrics.scopeMetrics[0]?.metrics[0]?.dataPoints ?? [];
+    const own = points.filter(
+      ({ attributes: is }) => is['db.namespace'] === 'own' && is['db.operation.name'] === command,
+    );
+    expect(own).toMatchObject([{ value: { sum: 0 } }]);
+    expect(own[0]?.attributes).not.toHaveProperty(['error.type']);
+  });
 });

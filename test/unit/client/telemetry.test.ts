@@ -93,7 +93,7 @@ describe('the channel henge:command', () => {
   });
 
   it('has an event for every method that asks the cache', async () => {
-    const internal = ['behind', 'inBulk', 'addressOf', 'reportRead'];
+    const internal = ['behind', 'inBulk', 'addressOf', 'reportRead', 'untraced'];
     const others = ['constructor', 'client', 'namespace', 'watch', 'explain', ...internal];
     const prototype = Object.getPrototypeOf(Object.getPrototypeOf(Object.getPrototypeOf(cache))) as object;
     const methods = Object.getOwnPropertyNames(prototype).filter((name) => !others.includes(name));
