@@ -444,7 +444,9 @@ export class Pipeline implements FrameSink, Flushed {
       call.fail(deadlineError(call, isUnsent, this.lostBy));
       this.#renewals?.delete(call);
       isBatchThinner ||= isUnsent;
-      if (!isUnsent && !call.is(Mark.SHORTENED) && (!isBehind || this.isHeldBack)) this.vitals.timedOut();
+      // A call that waits for replicas says nothing about their leader.
+      const isOwnDelay = call.isAnsweredAtOnce && !call.is(Mark.SHORTENED);
+      if (!isUnsent && isOwnDelay && (!isBehind || this.isHeldBack)) this.vitals.timedOut();
     }
     if (isBatchThinner) this.#rewrite();
   }

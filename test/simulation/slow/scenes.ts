@@ -57,6 +57,7 @@ const DRAWN = {
   'capped outbound, a returning node waits for the backlog of its former leader': 167_332_188,
   'demoted by hand, a full stand-in keeps its traces when the bypass ends': 1_690_315_134,
   'capped both ways, a node that stops waits until the slow one has its writes': 1_690_315_137,
+  'demoted by hand, a client keeps a leader whose replica is isolated': 721_618_273,
   'demoted by hand, a full stand-in keeps writes whose versions are ahead of their leader': 1_704_178_156,
 };
 
