@@ -225,6 +225,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     'found: a take-over dials a stopping leader again whose link was reset',
     () => simulate(perhapsWithTwoNodes(seedWorldOf(1_704_179_185))),
   ],
+  [
+    'found: former stand-ins keep their items while the leader is silent',
+    () => simulate({ ...seedWorldOf(721_618_329), hasDemotions: true }),
+  ],
   ...FOUND_ORDERS.map((seed): [string, Scene] => [
     `found: order, seed ${seed}`,
     () => simulateOrder(orderPlotOf(seed)),

@@ -7,7 +7,8 @@
  * if this node had to stand in for all copies of a slot, they would bring old values and deleted keys back.
  *
  * While any member is away or returning, the wait does not begin. A former stand-in may have the only copy of the
- * writes that such a member missed (docs/internals/replication.md, rule 18).
+ * writes that such a member missed (docs/internals/replication.md, rule 18). It does not end either while a member
+ * is silent that was so at its beginning, since the failover is still to come.
  *
  * A member that is away serves nothing, but is still in the rows of its slots. It keeps its items, so that on its
  * return it is sent only what it missed.
@@ -64,6 +65,8 @@ export class Drops {
   #spent: SlotBits;
   /** What tick() saw last. */
   #looked: Survey | undefined;
+  /** When each other member was last heard before the wait began. */
+  #heard: readonly (readonly [number: number, atMs: number])[] = [];
   #isTimerSet = false;
   #isMember = true;
   /** The arena's count of stale items when this node began to join; undefined: it is not joining. */
@@ -95,7 +98,13 @@ export class Drops {
   /** Some slots wait to be dropped now. */
   get isDue(): boolean {
     const [first] = this.#waiting;
-    return first !== undefined && this.env.monoMs() >= first.dueAtMs;
+    if (first === undefined || this.env.monoMs() < first.dueAtMs) return false;
+    const isHeard = ([number, atMs]: readonly [number, number]): boolean => this.#heardAtMs(number) !== atMs;
+    return first.dueAtMs === 0 || first.cursor > 0 || this.#heard.every(isHeard);
+  }
+
+  #heardAtMs(number: number): number {
+    return this.env.native.peerNews(number).heardAtMs;
   }
 
   tick(survey: Survey): void {
@@ -104,8 +113,12 @@ export class Drops {
   }
 
   #look(survey: Survey): void {
-    this.#looked = survey;
     const { layout } = survey;
+    if (layout !== this.#looked?.layout) {
+      const others = layout.view.members.filter(({ number }) => number !== this.env.self.number);
+      this.#heard = layout.view.absences ? others.map(({ number }) => [number, this.#heardAtMs(number)]) : [];
+    }
+    this.#looked = survey;
     this.#isMember = layout.view.members.some(({ number }) => number === this.env.self.number);
     if (this.#isMember) this.#plan(survey);
     else this.#planAll();
