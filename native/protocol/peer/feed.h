@@ -25,6 +25,18 @@ enum class TopicKind : uint8_t {
 };
 constexpr size_t TOPIC_KINDS = 5;
 
+enum class Gap : uint8_t {
+  LOSS,     // a source that publishes has run without the sink. Older releases call every gap so
+  FAILURE,  // a source has failed, and nothing shows that it answered a publisher without the sink
+};
+
+// Whether messages were published at a source. Older releases tell only NEVER from the others.
+enum class Published : uint8_t {
+  NEVER,
+  YES,
+  BEFORE_CUT_OFF,  // its sinks have acknowledged them, and then it lost its majority
+};
+
 struct FeedFrame {
   enum class Type : uint8_t {
     PING,  // in both directions, so that silence means a failure
@@ -37,9 +49,9 @@ struct FeedFrame {
     MESSAGE,        // detail: encoding. Id, origin, number, the channel as name, value
     SHARD_MESSAGE,  // likewise
     COUNT,          // detail: TopicKind. Id, name
-    SYNCED,         // detail and id of the SYNC. Number: 1 if messages were published at the source before. Origin: 1
-                    // if one of its siblings has not answered. Value of the first one: Sources::unlistedPublishers()
-    GAP,            // the source itself may have missed messages
+    SYNCED,         // detail and id of the SYNC. Number: Published. Origin: 1 if one of its siblings has not
+                    // answered. Value of the first one: Sources::unlistedPublishers()
+    GAP,            // detail: Gap. The source itself may have missed messages
     BYE,            // no further message will be published at the source. Number: as in SYNCED
                     // From the sink: it has no clients or sinks left that rely on this feed
   };

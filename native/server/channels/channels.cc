@@ -61,6 +61,7 @@ Channels::Admission Channels::admission() {
     meetingSinceMs_ = feeds_.nowMs;
   }
   if (!sources_.isInMajority()) {
+    if (debt_ == Debt::UNTIL_CUT_OFF) debt_ = Debt::NONE;
     if (cutOffSinceMs_ == 0) cutOffSinceMs_ = feeds_.nowMs + 1;
     return feeds_.nowMs < cutOffSinceMs_ + Sources::PATIENCE_MS ? Admission::WAIT : Admission::CUT_OFF;
   }
@@ -89,6 +90,7 @@ void Channels::announce(bool isPublisher) {
 }
 
 std::optional<uint64_t> Channels::publish(Connection& client, Audience& audience, uint64_t ticket, Message message) {
+  debt_ = feeds_.nowMs < sinkMissedUntilMs_ ? Debt::OWED : Debt::UNTIL_CUT_OFF;
   const Type type = message.isSharded ? Type::SHARD_MESSAGE : Type::MESSAGE;
   return route(From::CLIENT, {client.number, &audience, ticket},
                {type, message.encoding, 0, message.channel, message.value, origin_, ++published_});
@@ -256,9 +258,12 @@ void Channels::answer(const Sync& sync) {
   feeds_.send(sink->connection, synced);
 }
 
-// 1 if there have been messages that such a sink would get.
+// A Published, for the messages that such a sink would get.
 uint64_t Channels::publishedFor(const Sink& sink) const {
-  return published_ > 0 || (!sink.isSibling && sources_.haveSiblingsPublished()) ? 1 : 0;
+  const Published bySiblings = sink.isSibling ? Published::NEVER : sources_.publishedBySiblings();
+  if (published_ == 0 && bySiblings == Published::NEVER) return static_cast<uint64_t>(Published::NEVER);
+  const bool mayLack = bySiblings == Published::YES || debt_ != Debt::NONE || !receipts_.empty();
+  return static_cast<uint64_t>(mayLack ? Published::YES : Published::BEFORE_CUT_OFF);
 }
 
 bool Channels::sourceUp(int32_t connection, uint32_t source) {
@@ -335,6 +340,7 @@ void Channels::disconnect(Connection& connection) {
   // Its publisher waits until no sink can read it any more, so that no later message overtakes it.
   Sink* sink = sinks_.find(connection.number);
   if (sink != nullptr && !sink->isLeaving && (sink->isSibling || !connection.isFinished())) {
+    if (!sink->receipts.empty()) debt_ = Debt::OWED;
     for (const uint64_t id : std::exchange(sink->receipts, {}))
       strays_.emplace_back(feeds_.nowMs + Feeds::SINK_SILENCE_MS, id);
   }
@@ -349,16 +355,18 @@ void Channels::forgetSink(int32_t connection) {
     topic->sinks.erase(std::find(topic->sinks.begin(), topic->sinks.end(), sink));
     review(*topic);
   }
+  if (!sink->isLeaving) sinkMissedUntilMs_ = feeds_.nowMs + Sources::DOUBT_MS;
+  if (!sink->receipts.empty()) debt_ = Debt::OWED;
   for (const uint64_t id : sink->receipts) acknowledge(id, 0);
   sinks_.remove(connection);
   feeds_.close(connection);
 }
 
-void Channels::sourceHasGap(bool isSibling) {
-  subscribers_.reportGap();
+void Channels::sourceHasGap(bool isSibling, Gap gap) {
+  subscribers_.reportGap(gap);
   if (!isSibling) return;
   for (auto& [connection, sink] : sinks_) {
-    if (!sink.isSibling && sink.isSynced) feeds_.send(connection, {Type::GAP});
+    if (!sink.isSibling && sink.isSynced) feeds_.send(connection, {Type::GAP, static_cast<uint8_t>(gap)});
   }
 }
 

@@ -116,6 +116,13 @@ class Channels final : private Sources::Listener {
   // Where a message comes from, which decides where it goes.
   enum class From : uint8_t { CLIENT, SIBLING, NODE };
 
+  // Whether a sink without a feed may lack an answered message of this worker.
+  enum class Debt : uint8_t {
+    NONE,
+    UNTIL_CUT_OFF,  // the last message went to all sinks that are known to want it
+    OWED,           // it was answered without a lost sink
+  };
+
   std::optional<uint64_t> route(From from, const Requester& requester, const FeedFrame& frame);
   bool hearSource(int32_t connection, const FeedFrame& frame);
   bool hearSink(Sink& sink, const FeedFrame& frame);
@@ -132,7 +139,7 @@ class Channels final : private Sources::Listener {
   void sayBye();
   void look();
   bool isUnused() const { return sources_.reach() == Reach::NONE && sinks_.count() == 0; }
-  void sourceHasGap(bool isSibling) override;
+  void sourceHasGap(bool isSibling, Gap gap) override;
 
   ConnectionTable& connections_;
   Budget& budget_;
@@ -157,6 +164,8 @@ class Channels final : private Sources::Listener {
   uint64_t meeting_ = 0;  // version of the sync by which this worker announced itself as a publisher; 0: it has not
   uint64_t meetingSinceMs_ = 0;
   uint64_t cutOffSinceMs_ = 0;  // 0: it is not
+  uint64_t sinkMissedUntilMs_ = 0;  // by then a lost sink has returned, or has reported a loss
+  Debt debt_ = Debt::NONE;
   bool hasMet_ = false;
   bool hasRoomAgain_ = false;
   bool hasNews_ = false;  // a sync or a waiting client may be able to go on

@@ -100,7 +100,7 @@ void Sources::survey() {
     const Source& source = one->second;
     const bool isKept = source.isListed || source.isAnnounced || source.isNamed || source.connection >= 0;
     const bool mayHavePublished = source.mayPublish() && feeds_.nowMs >= source.unsyncedSinceMs + HARMLESS_MS;
-    if (!isKept && (mayHavePublished || source.doubtedVersion != 0)) listener_.sourceHasGap(one->first >= SIBLING);
+    if (!isKept && (mayHavePublished || source.doubtedVersion != 0)) reportGap(one->first, isAbsent_);
     one = isKept ? std::next(one) : sources_.erase(one);
   }
 }
@@ -152,7 +152,12 @@ void Sources::lose(Entry& entry) {
   source.gapDueMs = feeds_.nowMs + DOUBT_MS;
   if (source.hasLeft) return;
   source.doubtedVersion = std::max<uint64_t>(source.doubtedVersion, 1);
-  listener_.sourceHasGap(entry.first >= SIBLING);
+  const bool hasStoodStill = feeds_.nowMs > source.pingedAtMs + Feeds::SOURCE_SILENCE_MS;
+  reportGap(entry.first, hasStoodStill);
+}
+
+void Sources::reportGap(uint32_t id, bool isLoss) {
+  listener_.sourceHasGap(id >= SIBLING, isLoss ? Gap::LOSS : Gap::FAILURE);
 }
 
 bool Sources::isSibling(int32_t connection) const {
@@ -170,9 +175,10 @@ void Sources::hear(int32_t connection, const FeedFrame& frame) {
   if (found == byConnection_.end()) return;
   Entry& entry = *found->second;
   if (frame.type == Type::SYNCED) return takeSynced(entry, frame);
-  if (frame.type == Type::GAP) return listener_.sourceHasGap(entry.first >= SIBLING);
+  if (frame.type == Type::GAP) return reportGap(entry.first, static_cast<Gap>(frame.detail) != Gap::FAILURE);
   const bool hasMissed = !entry.second.isSynced && frame.number != 0;
-  if (std::exchange(entry.second.doubtedVersion, 0) != 0 || hasMissed) listener_.sourceHasGap(entry.first >= SIBLING);
+  if (std::exchange(entry.second.doubtedVersion, 0) != 0 || hasMissed)
+    reportGap(entry.first, static_cast<Published>(frame.number) == Published::YES);
   entry.second.hasLeft = true;
   lose(entry);
 }
@@ -189,14 +195,14 @@ void Sources::takeSynced(Entry& entry, const FeedFrame& frame) {
     namedUntilMs_ = feeds_.nowMs + NAMED_MS;
     isStale_ = true;
   }
-  source.hasPublished = frame.number != 0;
+  source.published = static_cast<Published>(frame.number);
   source.hasOwnDoubt = frame.origin != 0;
-  const bool hasMissed = !std::exchange(source.isSynced, true) && source.hasPublished;
+  const bool hasMissed = !std::exchange(source.isSynced, true) && source.published != Published::NEVER;
   const bool endsDoubt = source.doubtedVersion != 0 && frame.id >= source.doubtedVersion;
   if (endsDoubt) source.doubtedVersion = 0;
   source.hasLeft = false;
   source.failures = 0;
-  if (hasMissed || endsDoubt) listener_.sourceHasGap(entry.first >= SIBLING);
+  if (hasMissed || endsDoubt) reportGap(entry.first, source.published == Published::YES);
 }
 
 void Sources::tell(bool toSiblings, const FeedFrame& frame) {
@@ -265,9 +271,12 @@ std::string Sources::unlistedPublishers() const {
   return list;
 }
 
-bool Sources::haveSiblingsPublished() const {
-  return std::any_of(sources_.lower_bound(SIBLING), sources_.end(),
-                     [](const Entry& entry) { return entry.second.hasPublished; });
+Published Sources::publishedBySiblings() const {
+  Published published = Published::NEVER;
+  for (auto one = sources_.lower_bound(SIBLING); one != sources_.end() && published != Published::YES; ++one) {
+    if (one->second.published != Published::NEVER) published = one->second.published;
+  }
+  return published;
 }
 
 bool Sources::haveSiblingsLeft() const {
@@ -307,7 +316,7 @@ void Sources::look() {
     source.gapDueMs = feeds_.nowMs + DOUBT_MS;
     if (!source.isOld) source.doubtedVersion = std::max<uint64_t>(source.doubtedVersion, 1);
     else source.doubtedVersion = 0;
-    listener_.sourceHasGap(entry.first >= SIBLING);
+    reportGap(entry.first, true);
   }
 }
 

@@ -9,6 +9,10 @@
 //   - when a *doubt* ends, and every DOUBT_MS while it lasts. A doubt begins when a feed ends without BYE, or when a
 //     subscription is confirmed without some source. It ends when that source has caught up, or is no longer expected.
 //
+// A source answers a publisher only after its sinks have the message, so its death loses no answered message. A gap is
+// a Gap::LOSS only if the source turns out to be running and says Published::YES, if it stays expected for DOUBT_MS, or
+// if this worker is the one that has failed.
+//
 // JavaScript opens the connections that takeDials() asks for (src/cluster/worker/feeds.ts).
 #pragma once
 
@@ -50,7 +54,7 @@ class Sources {
 
   class Listener {
    public:
-    virtual void sourceHasGap(bool isSibling) = 0;
+    virtual void sourceHasGap(bool isSibling, Gap gap) = 0;
 
    protected:
     ~Listener() = default;
@@ -100,7 +104,7 @@ class Sources {
   // The nodes that publish, but are no present members, as a list of names. A node that has just started knows nothing
   // of those that are leaving.
   std::string unlistedPublishers() const;
-  bool haveSiblingsPublished() const;
+  Published publishedBySiblings() const;
   bool haveSiblingsLeft() const;
   size_t nodes() const { return members_.size() + 1; }
   uint32_t ownNode() const { return worker_.view().nodeNumber; }
@@ -120,7 +124,7 @@ class Sources {
     bool isNamed = false;  // by another node, as one of its unlistedPublishers()
     bool isDialling = false;
     bool isSynced = false;  // on its present connection
-    bool hasPublished = false;
+    Published published = Published::NEVER;
     bool hasOwnDoubt = false;  // of one of its siblings; it sends the GAP for that
     bool hasLeft = false;  // it has said BYE
     bool isOld = false;
@@ -141,6 +145,7 @@ class Sources {
   Source* expect(uint32_t id, std::string_view address);
   void survey();
   void takeSynced(Entry& entry, const FeedFrame& frame);
+  void reportGap(uint32_t id, bool isLoss);
   void lose(Entry& entry);
   void backOff(Source& source) const;
 

@@ -124,9 +124,9 @@ bool Subscribers::hasRoom(Subscriber& subscriber, Connection& client) {
   return true;
 }
 
-void Subscribers::reportGap() {
+void Subscribers::reportGap(Gap gap) {
   for (auto& [connection, subscriber] : subscribers_) {
-    if (!subscriber.hasConfirmed() || subscriber.isOverflowing) continue;
+    if (!subscriber.hasConfirmed() || subscriber.isOverflowing || !subscriber.audience->wants(gap)) continue;
     gaps_++;
     subscriber.audience->reportGap(*connections_.find(connection));
   }

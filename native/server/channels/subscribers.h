@@ -44,6 +44,8 @@ class Audience {
   virtual void deliver(Connection& client, const Delivery& delivery) = 0;
   // Bytes that the client has yet to read.
   virtual size_t unreadBytes(const Connection& client) const = 0;
+  // Whether its clients are told of such a gap of a source.
+  virtual bool wants(Gap) const { return true; }
   // The client may have missed messages.
   virtual void reportGap(Connection& client) = 0;
   // The client reads too slowly, and loses messages from now on. reportGap() follows when it has caught up.
@@ -92,7 +94,7 @@ class Subscribers {
 
   // Returns the number of subscriptions that got the message.
   uint64_t deliver(const Message& message, const std::vector<Topic*>& topics, Budget& budget);
-  void reportGap();
+  void reportGap(Gap gap);
   // Reports the gaps of clients that have caught up.
   void tick();
 

@@ -7,7 +7,7 @@
 //   message ─┬─▶ the client waits for no reply ─▶ its outbox
 //            └─▶ RedisState::pushes ─▶ between its replies
 //
-// Redis has no way to report a gap, so a client that may have missed a message is disconnected.
+// Redis has no way to report a gap, but to disconnect. That loses further messages, so only a Gap::LOSS does it.
 #pragma once
 
 #include "../../commands/redis/broker.h"
@@ -38,6 +38,7 @@ class RedisChannels final : public redis::Broker, public Audience {
 
   void deliver(Connection& client, const Delivery& delivery) override;
   size_t unreadBytes(const Connection& client) const override;
+  bool wants(Gap gap) const override { return gap == Gap::LOSS; }
   void reportGap(Connection& client) override;
   void reportOverflow(Connection& client) override;
   void answer(Connection& client, uint64_t ticket, const ChannelResult& result) override;
