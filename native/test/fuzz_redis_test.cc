@@ -49,10 +49,12 @@ std::string parsedOf(std::string_view bytes, Random& random, uint32_t chunkBytes
       if (parsed.kind == Kind::BROKEN) return found + "broken: " + std::string(parsed.error);
       CHECK(parsed.bytes > 0 && parsed.bytes <= waiting.size());
       if (parsed.kind == Kind::TOO_LARGE) found += "too large";
-      const bool isWhole = parsed.kind == Kind::COMMAND || parsed.kind == Kind::LINE;
-      if (isWhole || parsed.kind == Kind::PART) large.add(words, static_cast<size_t>(progress.wordsLeft));
+      const bool isPart = parsed.kind == Kind::PART || progress.isDropping;
+      const bool isWhole = !isPart && parsed.kind != Kind::NOTHING;
+      for (std::string_view& word : words) word = word.data() == nullptr ? "dropped" : word;
+      if (isWhole || isPart) large.add(words, static_cast<size_t>(progress.wordsLeft));
       if (isWhole) found += commandOf({large.words().begin(), large.words().end()});
-      if (parsed.kind != Kind::PART) large = {};
+      if (!isPart) large = {};
       waiting.erase(0, parsed.bytes);
     }
   }
@@ -82,7 +84,8 @@ std::string streamOf(Random& random, std::string* expected) {
     if (kind == 2) bytes += pick(random, {"\r\n", "\n", "*0\r\n", "*-1\r\n", " \t\n"});
     if (kind == 3) words.assign(12 + random.below(8), random.bytes(random.below(8)));
     bytes += kind > 5 ? lineOf(words) : commandOf(words);
-    *expected += kind < 2 ? "too large" : commandOf(words);
+    for (std::string& word : words) word = word.size() > WORD_BYTES_MAX ? "dropped" : word;
+    *expected += (kind < 2 ? "too large" : "") + commandOf(words);
   }
   return bytes;
 }
@@ -135,17 +138,17 @@ TEST("an endless line or number ends the connection within 64 KiB") {
   }
 }
 
-TEST("an oversized value is refused at its length, takes no memory, and the connection goes on") {
+TEST("an oversized value takes no memory, is refused after its options, and the connection goes on") {
   Mesh mesh;
   RedisClient client(mesh);
   const std::string piece = commandsOf("SET inner 1") + std::string(60'000, 'v');
   client.send("*4\r\n$3\r\nSET\r\n$1\r\nk\r\n$" + std::to_string(1'000 * piece.size()) + "\r\n");
-  CHECK(contains(client.heard(), "--max-value"));
   for (int i = 0; i < 1'000; i++) {
     client.send(piece);
-    CHECK(mesh.host(1).engine.counts().heldBytes == 0);
+    CHECK(mesh.host(1).engine.counts().heldBytes <= 16);  // the name and the key
   }
   client.send("\r\n$2\r\nNX\r\n");
+  CHECK(contains(client.heard(), "--max-value"));
   CHECK_TEXT(client.ask("EXISTS k inner"), ":0");
 }
 

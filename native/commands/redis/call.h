@@ -69,6 +69,7 @@ struct Client {
 
   bool isInMulti = false;
   bool isMultiSpoilt = false;  // a command could not be queued
+  bool hasRefusedSet = false;  // it was a set that is too large (refused_sets.h)
   std::string queued;          // commands (words.h)
   size_t queuedCount = 0;
   std::vector<Watched> watched;

@@ -319,7 +319,7 @@ class Watch final : public Job {
 }  // namespace
 
 void endMulti(Client& client) {
-  client.isInMulti = client.isMultiSpoilt = client.isWatchSpoilt = false;
+  client.isInMulti = client.isMultiSpoilt = client.hasRefusedSet = client.isWatchSpoilt = false;
   std::string().swap(client.queued);
   client.queuedCount = 0;
   client.watched = std::vector<Watched>();
@@ -344,7 +344,10 @@ void planDiscard(Call& call) {
 void planExec(Call& call) {
   Client& client = call.client;
   if (!client.isInMulti) return call.error("ERR EXEC without MULTI");
-  if (client.isMultiSpoilt) call.error("EXECABORT Transaction discarded because of previous errors.");
+  constexpr std::string_view SPOILT = "EXECABORT Transaction discarded because of previous errors.";
+  const bool deletes = client.hasRefusedSet && client.watched.empty() && !client.isWatchSpoilt;
+  if (deletes) call.plan.job = refuseSets(std::move(client.queued), call, SPOILT);
+  else if (client.isMultiSpoilt) call.error(SPOILT);
   else if (client.isWatchSpoilt) call.results().nilArray();
   else call.plan.job = std::make_unique<Exec>(client, call.node);
   endMulti(client);

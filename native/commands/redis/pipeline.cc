@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <bitset>
 #include <cassert>
+#include <set>
 
 #include "../buffers.h"
 #include "degraded_read.h"
+#include "refused_sets.h"
 
 namespace henge::redis {
 
@@ -373,12 +375,35 @@ void Pipeline::takeOutcome(Errand& errand, Status status, std::string results, u
   if (isPassing(status)) return repeat(errand, nowMs);
   takeMessages(&results);
   if (status == Status::OK) return end(errand, true, std::move(results));
+  if (status == Status::REFUSED && deleteInstead(errand, firstOf(results).bytes)) return;
   std::string result;
   if (status == Status::EXISTS) Results(&result).nilArray();
   else if (status == Status::NOT_ENOUGH_REPLICAS) Results(&result).error(UNCONFIRMED);
   else if (firstOf(results).kind == Part::Kind::ERROR) Results(&result).add(firstOf(results));
   else Results(&result).error(Error::BAD_ANSWER);
   end(errand, false, std::move(result));
+}
+
+// Turns sets that the leader had no room for into a delete (refused_sets.h). False: the task is unchanged.
+bool Pipeline::deleteInstead(Errand& errand, std::string_view error) {
+  Place& place = places_[errand.place - firstPlace_];
+  if (error != Error::TOO_LARGE && error != Error::NO_MEMORY) return false;
+  std::string& commands = errand.task.commands;
+  const Words replaced = replacedKeysOfTask(commands);
+  // Several writes that find no memory together change nothing.
+  if (error == Error::NO_MEMORY && (replaced.size() > 1 || place.job != nullptr)) return false;
+  std::set<std::string_view> keys(replaced.begin(), replaced.end());
+  // Later sets of the batch may have run, and must not be undone.
+  for (uint64_t later = errand.nextInBatch; later != 0 && !keys.empty(); later = errandAt(later).nextInBatch) {
+    if (errandAt(later).task.slot != errand.task.slot) break;
+    for (const std::string_view key : replacedKeysOfTask(errandAt(later).task.commands)) keys.erase(key);
+  }
+  if (keys.empty()) return false;
+  if (place.trace.words.empty()) place.trace.words = commands.substr(0, TRACE_BYTES_MAX);
+  bytes_ -= std::exchange(commands, deleteOf({keys.begin(), keys.end()})).size();
+  bytes_ += commands.size();
+  errand.refusal = error == Error::TOO_LARGE ? &Error::TOO_LARGE : &Error::NO_MEMORY;
+  return true;
 }
 
 void Pipeline::repeat(Errand& errand, uint64_t nowMs) {
@@ -392,6 +417,7 @@ void Pipeline::repeat(Errand& errand, uint64_t nowMs) {
 }
 
 void Pipeline::end(Errand& errand, bool hasRun, std::string results) {
+  if (errand.refusal != nullptr) return end(errand, false, errorOf(*std::exchange(errand.refusal, nullptr)));
   errand.state = Errand::State::DONE;
   std::string commands = std::exchange(errand.task.commands, {});
   bytes_ -= commands.size();

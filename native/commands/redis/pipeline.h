@@ -121,6 +121,7 @@ class Pipeline {
     enum class State : uint8_t { WAITING, SENT, DONE };
     enum class Source : uint8_t { UNKNOWN, LEADER, ANY_COPY };
     Task task;
+    const std::string_view* refusal = nullptr;  // the error of the sets whose keys the task deletes
     uint64_t place = 0;
     size_t index = 0;  // among the tasks of its job's step
     State state = State::WAITING;
@@ -160,6 +161,7 @@ class Pipeline {
   uint64_t hearSlot(uint64_t first, protocol::Status* status, std::string_view* outcomes, std::string* spare,
                     uint64_t nowMs);
   void takeOutcome(Errand& errand, protocol::Status status, std::string results, uint64_t nowMs);
+  bool deleteInstead(Errand& errand, std::string_view error);
   void repeat(Errand& errand, uint64_t nowMs);
   void end(Errand& errand, bool hasRun, std::string results);
 

@@ -57,11 +57,16 @@ std::string refusalOf(const Client& client, const Node& node, const Command* com
   return std::string(isOnChannels(*command) ? refusalOnChannels(client, node, *command, words) : "");
 }
 
+// False once a transaction has exceeded its limits.
+bool keepsCommands(const Client& client) { return client.queuedCount == 0 || !client.queued.empty(); }
+
 void queue(const Command& command, Call& call) {
   Client& client = call.client;
   std::unique_ptr<Job> fetch = fetchBeforeExec(command, call);
-  if (!client.isMultiSpoilt && client.queued.empty()) client.queued = call.takePacked();
-  else if (!client.isMultiSpoilt) appendWords(&client.queued, call.words);
+  // A spoilt transaction keeps its commands too: a later set that is too large deletes their keys.
+  const bool isNeeded = keepsCommands(client);
+  if (isNeeded && client.queued.empty()) client.queued = call.takePacked();
+  else if (isNeeded) appendWords(&client.queued, call.words);
   if (++client.queuedCount <= QUEUED_MAX && client.queued.size() <= COMMAND_BYTES_MAX) {
     if (fetch == nullptr) call.results().status("QUEUED");
     call.plan.job = std::move(fetch);
@@ -122,9 +127,19 @@ Plan planForScript(Client& client, Node& node, const Command& command, const Wor
   return std::move(call.plan);
 }
 
-Plan planTooLarge(Client& client, std::string_view error) {
+Plan planTooLarge(Client& client, Node& node, const OversizedSet& oversized) {
+  const Words words = oversized.words();
+  const Command* command = findCommand(words[0]);
+  Call call{client, node, words};
+  const bool deletes =
+      oversized.mayReplace() && refusalOf(client, node, command, words).empty() && !replacedKeys(words).empty();
+  if (deletes && !client.isInMulti) return {{}, std::nullopt, refuseSets(call.takePacked(), call, oversized.error())};
   client.isMultiSpoilt = client.isInMulti;
-  return {errorOf(error), std::nullopt, nullptr};
+  if (deletes) {
+    client.hasRefusedSet = true;
+    queue(*command, call);
+  }
+  return {errorOf(oversized.error()), std::nullopt, nullptr};
 }
 
 bool mayRunDirectly(const Client& client, protocol::Opcode opcode, std::string_view key) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "group.h"
+#include "refused_sets.h"
 
 namespace henge::redis {
 
@@ -11,7 +12,7 @@ Plan planFor(Client& client, Node& node, const Words& words, std::string* packed
 // The plan for a command that a script calls, at the leader. It is not split: the transaction refuses other slots.
 Plan planForScript(Client& client, Node& node, const Command& command, const Words& words);
 // The plan for a command that was too large to be read.
-Plan planTooLarge(Client& client, std::string_view error);
+Plan planTooLarge(Client& client, Node& node, const OversizedSet& oversized);
 // Whether a command that is one operation (direct.h) may run without a plan.
 bool mayRunDirectly(const Client& client, protocol::Opcode opcode, std::string_view key);
 

@@ -29,6 +29,7 @@ constexpr std::string_view CROSS_SLOT = "CROSSSLOT Keys in request don't hash to
 constexpr std::string_view NO_PERMISSION = "NOPERM No permissions to access a key";
 constexpr std::string_view NO_SUCH_KEY = "ERR no such key";
 constexpr std::string_view NO_DATABASE = "ERR DB index is out of range";
+constexpr std::string_view NO_MEMORY = "OOM command not allowed when used memory > 'maxmemory'.";
 constexpr std::string_view TOO_LARGE = "ERR string exceeds maximum allowed size (--max-value)";
 constexpr std::string_view LONG_KEY = "ERR a key has at most 65531 bytes";
 constexpr std::string_view LONG_PATTERN = "ERR a pattern has at most 1024 bytes";

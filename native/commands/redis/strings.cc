@@ -135,6 +135,13 @@ bool isPlainSet(const Words& words) {
          options.expiry != "keepttl";
 }
 
+bool isReplacingSet(const Words& words) {
+  Options options;
+  if (!options.read(words, true) || options.condition == "nx" || !options.comparison.empty()) return false;
+  int64_t time = 0;
+  return !unitOf(options.expiry) || (readInteger(options.time, &time) && time > 0);
+}
+
 void setEx(Transaction& keys, const Words& words, Results results) {
   Options options;
   options.expiry = isWord(words[0], "setex") ? "ex" : "px";

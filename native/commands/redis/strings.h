@@ -10,6 +10,8 @@ void get(Transaction& keys, const Words& words, Results results);
 void set(Transaction& keys, const Words& words, Results results);
 // Whether a SET has no condition, and keeps nothing of the old item.
 bool isPlainSet(const Words& words);
+// Whether a SET is valid, and replaces any value that its key has.
+bool isReplacingSet(const Words& words);
 void setEx(Transaction& keys, const Words& words, Results results);
 void getSet(Transaction& keys, const Words& words, Results results);
 void getDel(Transaction& keys, const Words& words, Results results);

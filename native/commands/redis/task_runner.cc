@@ -134,7 +134,7 @@ void TaskRunner::beginOutcome() {
 
 void TaskRunner::endOutcome(Status status, size_t writesBefore) {
   if (status == Status::TOO_LARGE) status = refuse(Error::TOO_LARGE);
-  if (status == Status::OUT_OF_MEMORY) status = refuse("OOM command not allowed when used memory > 'maxmemory'.");
+  if (status == Status::OUT_OF_MEMORY) status = refuse(Error::NO_MEMORY);
   if (status == Status::PROTECTED_FULL) status = refuse("OOM the key is protected from eviction, and may not grow");
   if (writes_ == writesBefore) ran_[static_cast<size_t>(asker_.timed)]++;
   if (status != Status::OK && status != Status::REFUSED) outcomes_->resize(resultsAt_);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "../../commands/redis/results.h"
+#include "../../store/spec.h"
 #include "line.h"
 
 namespace henge::resp {
@@ -56,7 +57,15 @@ Parsed takeLength(std::string_view bytes, const Limits& limits, size_t* at, size
   return {kind, 0, {}};
 }
 
-Parsed drop(std::string_view bytes, const Limits& limits, Progress* progress, std::string* text) {
+// Gives a word of a refused command, unless it is longer than any key. False: it has not arrived yet.
+bool skim(std::string_view rest, size_t length, const Limits& limits, redis::Words* words) {
+  const bool isKept = length <= std::min<size_t>(limits.wordBytesMax, protocol::Limit::KEY_BYTES_MAX);
+  if (isKept && length > rest.size()) return false;
+  if (words != nullptr) words->push_back(isKept ? rest.substr(0, length) : std::string_view());
+  return true;
+}
+
+Parsed drop(std::string_view bytes, const Limits& limits, Progress* progress, redis::Words* words, std::string* text) {
   size_t at = 0;
   for (;; progress->wordsLeft--) {
     const size_t dropped = std::min(progress->dropBytes, bytes.size() - at);
@@ -67,13 +76,16 @@ Parsed drop(std::string_view bytes, const Limits& limits, Progress* progress, st
       *progress = {};
       break;
     }
+    if (at >= limits.partBytes) break;
     size_t length = 0;
-    const Parsed head = takeLength(bytes, limits, &at, &length, text);
+    size_t wordAt = at;
+    const Parsed head = takeLength(bytes, limits, &wordAt, &length, text);
     if (head.kind == Kind::BROKEN) return head;
-    if (head.kind == Kind::INCOMPLETE) break;
+    if (head.kind == Kind::INCOMPLETE || !skim(bytes.substr(wordAt), length, limits, words)) break;
+    at = wordAt;
     progress->dropBytes = length + END_BYTES;
   }
-  return {at == 0 ? Kind::INCOMPLETE : Kind::NOTHING, at, {}};
+  return {at == 0 ? Kind::INCOMPLETE : Kind::REST, at, {}};
 }
 
 Parsed endPart(Progress* progress) {
@@ -92,6 +104,7 @@ Parsed takeWords(std::string_view bytes, const Limits& limits, Progress* progres
     if (head.kind != Kind::NOTHING) return head;
     const size_t end = at + length + END_BYTES;
     if (length > limits.wordBytesMax || progress->partsBytes + end > limits.commandBytesMax) {
+      if (!skim(bytes.substr(at), length, limits, words)) return {};
       *progress = {0, progress->wordsLeft - 1, length + END_BYTES, true};
       const bool isLong = length > limits.wordBytesMax;
       return {Kind::TOO_LARGE, at, isLong ? redis::Error::TOO_LARGE : "ERR a command has at most 32 MiB"};
@@ -109,8 +122,8 @@ Parsed takeWords(std::string_view bytes, const Limits& limits, Progress* progres
 Parsed parse(std::string_view bytes, const Limits& limits, Progress* progress, redis::Words* words,
              std::string* unquoted) {
   if (bytes.empty()) return {};
-  if (progress->isDropping) return drop(bytes, limits, progress, unquoted);
   words->clear();
+  if (progress->isDropping) return drop(bytes, limits, progress, words, unquoted);
   if (progress->partsBytes > 0) {
     const Parsed next = takeWords(bytes, limits, progress, words, unquoted);
     return next.kind == Kind::INCOMPLETE && !words->empty() ? endPart(progress) : next;
@@ -119,7 +132,7 @@ Parsed parse(std::string_view bytes, const Limits& limits, Progress* progress, r
   if (progress->wordsLeft > 0) {
     // The earlier words may have moved in memory, so a command or part that is complete at last is read once more.
     const Parsed rest = takeWords(bytes, limits, progress, nullptr, unquoted);
-    if (rest.kind != Kind::COMMAND && rest.kind != Kind::PART) return rest;
+    if (rest.kind == Kind::INCOMPLETE || rest.kind == Kind::BROKEN) return rest;
   }
   size_t at = 0;
   int64_t count = 0;

@@ -4,6 +4,7 @@
 #include "../../commands/redis/degraded_read.h"
 #include "../../commands/redis/error_finder.h"
 #include "../../commands/redis/pipeline.h"
+#include "../../commands/redis/refused_sets.h"
 #include "../../protocol/resp/large_command.h"
 #include "../../protocol/resp/parser.h"
 #include "pushes.h"
@@ -21,12 +22,13 @@ struct RedisState {
   bool accepts() const { return pipeline.accepts() && !client.login && !client.isClosing; }
   size_t bytes() const {
     return client.bytes() + large.bytes() + pipeline.bytes() + result.size() + replies.heldBytes() +
-           pushes.heldBytes() + errors.bytes() + degraded.bytes;
+           pushes.heldBytes() + errors.bytes() + degraded.bytes + (oversized ? oversized->bytes() : 0);
   }
 
   redis::Client client;
   resp::Progress progress;
   resp::LargeCommand large;  // that is arriving
+  std::unique_ptr<redis::OversizedSet> oversized;  // likewise
   bool hasSpoken = false;
   bool hasPipelined = false;  // it has sent a command without waiting for the reply to the one before
   redis::Pipeline pipeline;

@@ -187,9 +187,10 @@ size_t RedisRequests::take(RedisState& conversation, std::string_view bytes) {
   redis::Client& client = conversation.client;
   const resp::Parsed first = parse(conversation, bytes, 0);
   if (first.kind == Kind::PART) return takePart(conversation, first);
-  if (first.kind == Kind::TOO_LARGE) refuseTooLarge(conversation, bytes, first.error);
-  if (first.kind == Kind::BROKEN || first.kind == Kind::TOO_LARGE) std::exchange(conversation.large, {});
+  if (first.kind == Kind::TOO_LARGE || first.kind == Kind::REST) return takeOversized(conversation, first);
   if (first.kind == Kind::BROKEN) {
+    std::exchange(conversation.large, {});
+    conversation.oversized.reset();
     worker_.counters().protocolErrors++;
     refuse(*chunk_.connection, first.error);
     return bytes.size();
@@ -218,14 +219,24 @@ size_t RedisRequests::take(RedisState& conversation, std::string_view bytes) {
   return commands_[done - 1].end;
 }
 
-void RedisRequests::refuseTooLarge(RedisState& conversation, std::string_view bytes, std::string_view error) {
+// Takes a part of a command that is too large. A set is refused after its last word, which may be a condition, and any
+// other command at once. Returns the bytes that it used.
+size_t RedisRequests::takeOversized(RedisState& conversation, const resp::Parsed& part) {
+  std::unique_ptr<redis::OversizedSet>& oversized = conversation.oversized;
+  chunk_.budget.spendWords(conversation.large.words().size() + commands_[0].words.size());
+  if (part.kind == Kind::TOO_LARGE) {
+    oversized = std::make_unique<redis::OversizedSet>(part.error);
+    oversized->add(conversation.large.words());
+    std::exchange(conversation.large, {});
+  }
+  if (oversized == nullptr) return part.bytes;
+  oversized->add(commands_[0].words);
+  if (oversized->mayReplace() && conversation.progress.isDropping) return part.bytes;
   redis::Client& client = conversation.client;
-  conversation.pipeline.add(redis::planTooLarge(client, error), client.version);
-  if (!client.isAuthenticated) return;
-  // The parser keeps no words of a command that has arrived in pieces.
-  if (conversation.large.isEmpty()) parse(conversation, bytes, 1);
-  const redis::Words& words = conversation.large.isEmpty() ? commands_[1].words : conversation.large.words();
-  conversation.pipeline.lastTrace().words = traceOf({words.empty() ? std::string_view("") : words[0]});
+  conversation.pipeline.add(redis::planTooLarge(client, node_, *oversized), client.version);
+  if (client.isAuthenticated) conversation.pipeline.lastTrace().words = traceOf({oversized->words()[0]});
+  oversized.reset();
+  return part.bytes;
 }
 
 // Takes a part of a large command, and plans the command after its last one. Returns the bytes that it used.

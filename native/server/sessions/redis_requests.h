@@ -81,7 +81,7 @@ class RedisRequests final : private redis::Carrier {
   void log(const redis::Pipeline::Trace& trace, std::string_view result, uint64_t nowNs);
   void noteError(std::string_view command, std::string_view error);
   size_t take(RedisState& conversation, std::string_view bytes);
-  void refuseTooLarge(RedisState& conversation, std::string_view bytes, std::string_view error);
+  size_t takeOversized(RedisState& conversation, const resp::Parsed& part);
   resp::Parsed parse(RedisState& conversation, std::string_view bytes, size_t index);
   bool readOperation(const redis::Client& client, size_t index);
   size_t runLeading(size_t operations, uint8_t version);
