@@ -165,6 +165,7 @@ bool readGeometry(const Fields& options, napi_env env, Geometry* geometry) {
 bool readOptions(const Fields& fields, napi_env env, MemoryOptions* options) {
   return fields.isObject() && fields.at("bytes").integer(1, SAFE_INTEGER_MAX, &options->bytes) &&
          fields.at("valueBytesMax").integer(1, protocol::Limit::VALUE_BYTES_MAX, &options->valueBytesMax) &&
+         fields.optional("valueBytesUsual").integer(1, protocol::Limit::VALUE_BYTES_MAX, &options->valueBytesUsual) &&
          fields.at("nodeName").text(&options->nodeName) &&
          fields.at("nodeNumber").integer(0, UINT16_MAX, &options->nodeNumber) &&
          fields.optional("file").text(&options->file) && fields.optional("seed").bigint(&options->seed) &&

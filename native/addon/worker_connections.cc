@@ -92,6 +92,7 @@ napi_value serve(const Call& call, WorkerBox& box) {
   uint64_t idleTimeoutMs = 0;
   std::string io;
   if (!fields.isObject() || !fields.at("clientsMax").integer(1, UINT32_MAX, &limits.clientsMax) ||
+      !fields.optional("keepsIdleRedis").boolean(&limits.keepsIdleRedis) ||
       !fields.at("idleTimeoutMs").integer(0, UINT32_MAX, &idleTimeoutMs) || !fields.at("io").text(&io)) {
     return nullptr;
   }

@@ -173,7 +173,7 @@ bool sameShape(const MemoryOptions& options, const Constants& constants) {
   wanted.regionCount = countRegions(wanted);
   return wanted.bytes == constants.bytes &&
          memcmp(&wanted.geometry, &constants.geometry, sizeof wanted.geometry) == 0 &&
-         wanted.valueBytesMax == constants.valueBytesMax &&
+         wanted.valueBytesMax >= constants.valueBytesMax &&
          wanted.nodeNumber == constants.nodeNumber && wanted.rowEntries == constants.rowEntries &&
          wanted.seed.first == constants.seed.first &&
          wanted.regionCount == constants.regionCount;

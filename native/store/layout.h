@@ -383,6 +383,7 @@ struct Shape {
 struct Constants : Shape {
   uint64_t magic = 0;
   uint32_t layoutVersion = LAYOUT_VERSION;
+  uint32_t valueBytesHeld = 0;  // no stored value is larger. Memory::create() sets it; older releases have padding here
   uint64_t incarnation = 0;
   char nodeName[128] = {};
 };

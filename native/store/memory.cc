@@ -124,6 +124,7 @@ std::unique_ptr<Memory> Memory::create(const MemoryOptions& options, Failure* fa
   if (!memory->openFile(options, failure) || !memory->adopt(options, failure)) return nullptr;
   if (memory->origin_ == Origin::NEW && !memory->make(options, constants, failure)) return nullptr;
   if (!memory->openSide(SideMemory::create(memory->view_.header), failure)) return nullptr;
+  memory->limitValues(options);
   memory->startClock();
   memory->limitProtected(constants.bytes / 4);
   for (auto& counter : memory->view_.header->ownKeyBytes) counter.store(0);
@@ -139,6 +140,16 @@ std::unique_ptr<Memory> Memory::create(const MemoryOptions& options, Failure* fa
 }
 
 Memory::Memory() = default;
+
+// The layout does not depend on the limit, so a file's limit is raised in place.
+void Memory::limitValues(const MemoryOptions& options) {
+  Constants& constants = view_.header->constants;
+  // Writers note only values that are cut into fragments.
+  const uint32_t usual = std::min(std::max(options.valueBytesUsual, view_.payloadBytesMax()), options.valueBytesMax);
+  constants.valueBytesHeld = origin_ == Origin::NEW ? usual : std::max(usual, constants.valueBytesMax);
+  constants.valueBytesMax = view_.valueBytesMax = options.valueBytesMax;
+  knowsValueBytesHeld_ = true;
+}
 
 bool Memory::openSide(std::unique_ptr<SideMemory> side, Failure* failure) {
   if (side == nullptr) return fail(failure, "NO_MEMORY", "The memory for statistics cannot be made: " + reason());
@@ -293,6 +304,7 @@ void Memory::close(bool clean) {
   if (!clean) return;
   if (!reapAll()) return;
   slewClock(view_);
+  if (knowsValueBytesHeld_) view_.header->constants.valueBytesMax = view_.header->constants.valueBytesHeld;
   // Data first, then the word that vouches for it.
   if (!file_.empty() && isCreator_) msync(view_.base, view_.bytes, MS_SYNC);
   view_.header->clean.store(CLEAN, std::memory_order_release);

@@ -27,6 +27,9 @@ struct MemoryOptions {
   uint64_t hashSeed = 0; // the same on all nodes of a cluster
   uint32_t epochMax = UINT32_MAX;  // the cluster's newest: a file that was in a later one is made anew
   uint64_t usedAtMsMin = 0;  // the node's memory was in use then: a file last used before is an old copy, and made anew
+  // The limit that a cleanly closed file states, unless it has held a larger value. After a rollback, an older release
+  // with this limit then opens the file without a copy.
+  uint32_t valueBytesUsual = UINT32_MAX;
 };
 
 enum class Origin { NEW, WARM, SCRUBBED };
@@ -122,6 +125,7 @@ class Memory {
  private:
   Memory();
   bool openSide(std::unique_ptr<SideMemory> side, Failure* failure);
+  void limitValues(const MemoryOptions& options);
   bool openFile(const MemoryOptions& options, Failure* failure);
   bool lockFile(int operation, Failure* failure);
   bool adopt(const MemoryOptions& options, Failure* failure);
@@ -139,6 +143,7 @@ class Memory {
   int fd_ = -1;
   std::string file_;
   Origin origin_ = Origin::NEW;
+  bool knowsValueBytesHeld_ = false;  // not after a take-over: the workers may have been of an older release
   bool isCreator_ = false;
 };
 

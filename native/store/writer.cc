@@ -202,6 +202,9 @@ bool Writer::stageSecured(const KeyPlace& place, std::string_view key, std::stri
   *chain = Chain{0, inlineBytesOf(key, value)};
   size_t end = key.size() + value.size();
   if (end == chain->inlineBytes) return true;
+  uint32_t* const held = &view_.header->constants.valueBytesHeld;
+  if (value.size() > __atomic_load_n(held, __ATOMIC_RELAXED))
+    __atomic_store_n(held, view_.valueBytesMax, __ATOMIC_RELAXED);
   new_.hold();
   while (end > chain->inlineBytes) {
     const size_t left = end - chain->inlineBytes;

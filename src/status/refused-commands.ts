@@ -108,8 +108,9 @@ export function sumRefusals(answers: readonly NodeRefusals[]): ClusterRefusal[] 
 export function refusalWarning(commands: readonly RefusedCommand[]): Explanation {
   const names = [...new Set(sumRefusals([{ commands, clients: [] }]).map(({ command }) => command))];
   const more = names.length > COMMANDS_NAMED_MAX ? ` and ${names.length - COMMANDS_NAMED_MAX} more` : '';
+  const flag = commands.some(({ reason }) => reason === 'too-large') ? ' For large values, raise --max-value.' : '';
   return {
     text: `Redis commands were refused in the last hour: ${names.slice(0, COMMANDS_NAMED_MAX).join(', ')}${more}`,
-    remedy: 'Libraries may hide these errors. henge doctor names the clients, and says what to do.',
+    remedy: `Libraries may hide these errors. henge doctor names the clients, and says what to do.${flag}`,
   };
 }

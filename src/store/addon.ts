@@ -26,6 +26,8 @@ export interface ArenaOptions {
   readonly bytes: number;
   /** Largest value accepted; larger than `bytes / 16` is refused with `VALUE_TOO_LARGE`. */
   readonly valueBytesMax: number;
+  /** The lower limit that a closed file states unless it has held a larger value, so that a rollback needs no copy. */
+  readonly valueBytesUsual?: number;
   /** A file made for a node of another name is refused with `WRONG_NODE`, one of another number is made anew. */
   readonly nodeName: string;
   readonly nodeNumber: number;

@@ -14,6 +14,8 @@ export interface EngineOptions {
   readonly clientsMax: number;
   /** 0: never. */
   readonly idleTimeoutMs: number;
+  /** Exempts Redis clients that have signed in from that timeout. */
+  readonly keepsIdleRedis?: boolean | undefined;
   /** Connections from listening sockets then speak TLS. */
   readonly certificates?: NativeCertificates | undefined;
 }

@@ -23,8 +23,11 @@ bool isOverdue(const Connection& connection, const EngineLimits& limits, uint32_
   if (!connection.unsent.isEmpty()) return tick - connection.sentAtTick > BLOCKED_TICKS_MAX;
   const uint32_t silentTicks = tick - connection.heardAtTick;
   if (connection.isPaused() || (connection.redis != nullptr && !connection.redis->isIdle())) return false;
-  const bool hasBegun = !connection.backlog.isEmpty() || (connection.redis && !connection.redis->large.isEmpty());
+  const RedisState* redis = connection.redis.get();
+  const bool hasBegun =
+      !connection.backlog.isEmpty() || (redis != nullptr && (!redis->large.isEmpty() || redis->progress.isDropping));
   if (silentTicks > BLOCKED_TICKS_MAX && hasBegun) return true;
+  if (limits.keepsIdleRedis && redis != nullptr && redis->client.isAuthenticated) return false;
   return connection.isClient() && connection.subscribedBytes == 0 && limits.idleTicksMax != 0 &&
          silentTicks > limits.idleTicksMax;
 }

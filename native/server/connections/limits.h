@@ -28,6 +28,8 @@ struct EngineLimits {
   // Memory of all connections together (Connection::bytes). A thousand ordinary clients need less, and the process can
   // spare as much.
   size_t heldBytesMax = 256 * 1024 * 1024;
+  // Redis clients that have signed in are exempt from idleTicksMax.
+  bool keepsIdleRedis = false;
 };
 
 // The bytes for which a connection may be closed. The others have bounds of their own: those of other nodes, unless

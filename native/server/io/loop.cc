@@ -30,6 +30,9 @@ namespace {
 constexpr int ACCEPTS_MAX = 64;
 // Silence after which TCP probes the other end, which finds half-open connections.
 constexpr int KEEPALIVE_SECONDS = 60;
+// A peer that answers no probe for another minute is dead. The defaults of Linux take eleven minutes.
+constexpr int PROBE_SECONDS = 10;
+constexpr int PROBES_MAX = 6;
 // The loop waits so long at rest, and then makes up the missed ticks together: waking up costs an idle node more than
 // its ticks.
 constexpr uint64_t REST_MS = 5 * Engine::TICK_MS;
@@ -46,6 +49,8 @@ void prepare(int descriptor) {
   setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   setsockopt(descriptor, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
   setsockopt(descriptor, IPPROTO_TCP, TCP_KEEPIDLE, &KEEPALIVE_SECONDS, sizeof KEEPALIVE_SECONDS);
+  setsockopt(descriptor, IPPROTO_TCP, TCP_KEEPINTVL, &PROBE_SECONDS, sizeof PROBE_SECONDS);
+  setsockopt(descriptor, IPPROTO_TCP, TCP_KEEPCNT, &PROBES_MAX, sizeof PROBES_MAX);
 }
 
 int openSpare() { return open("/dev/null", O_RDONLY | O_CLOEXEC); }

@@ -69,6 +69,9 @@ void HengeChannels::listen(const Request& request, TopicKind kind, std::string_v
 void HengeChannels::deliver(Connection& client, const Delivery& delivery) {
   if (delivery.isRepeat) return;
   const Message& message = delivery.message;
+  // Another node may take larger messages. A frame beyond the limit of the HELLO would break the client's connection.
+  if (message.channel.size() + message.value.size() > size_t{valueBytesMax_} + protocol::Limit::KEY_BYTES_MAX)
+    return reportGap(client);
   if (std::exchange(serial_, delivery.serial) != delivery.serial) {
     head_.clear();
     const MessageHead head{message.channel, message.value.size(), message.encoding, message.origin, message.number};

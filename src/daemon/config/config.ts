@@ -146,8 +146,19 @@ const schema = z.object({
   insecure: yesNo.prefault('false'),
 });
 
-export type Config = Readonly<z.infer<typeof schema>>;
-export type OptionName = keyof Config;
+type Options = Readonly<z.infer<typeof schema>>;
+export type OptionName = keyof Options;
+
+/** The Redis port has defaults of its own, because its libraries were written for those of Redis. */
+export interface Config extends Options {
+  /** Without `--max-value`: the larger limit of the Redis port, and so of the store. */
+  readonly redisMaxValue?: number;
+  /** Without `--idle-timeout`: idle Redis clients stay connected. */
+  readonly keepsIdleRedis?: boolean;
+}
+
+/** Enough for the pages, lists and broadcasts of common apps, and copied in about a millisecond. */
+const REDIS_VALUE_BYTES_DEFAULT = 4 * 2 ** 20;
 
 /** Second names of options. Each works as a flag, a variable and a key. */
 const ALIASES = { deadTimeout: 'grace', shutdownTimeout: 'farewell' } as const;
@@ -170,7 +181,8 @@ const HELP: Readonly<Record<Spelling, string>> = {
   registry:
     'dir:PATH|etcd:URL  registry of the cluster: a folder, etcd, or kubernetes:NAME (default: dir:~/.henge/registry)',
   memory: "SIZE  memory for the store (default: 256mb, at most half of the machine's memory)",
-  maxValue: 'SIZE  largest value accepted, at most 16mb (default: 1mb, or less to fit a sixteenth of --memory)',
+  maxValue:
+    'SIZE  largest value accepted, at most 16mb (default: 1mb, and 4mb on the Redis port, up to 1/16 of --memory)',
   maxProtected: 'SIZE  most bytes that clients may protect from eviction (default: a quarter of --memory)',
   quotaFile: 'FILE  memory quotas that the cluster must have, the same on all nodes (see henge quota)',
   regionLog: 'SIZE  most bytes of the log for other regions (default: a quarter of what the cluster can protect)',
@@ -201,7 +213,8 @@ const HELP: Readonly<Record<Spelling, string>> = {
     'loopback|none  loopback: 127.0.0.1 and ::1 may use HTTP without TLS or a certificate; ' +
     'none: treat them like other machines (default: loopback)',
   maxConnections: 'N  client connections per worker (default: 10000)',
-  idleTimeout: 'TIME  close connections that are idle for this long; 0: never (default: 1h)',
+  idleTimeout:
+    'TIME  close connections that are idle for this long; 0: never (default: 1h, and never on the Redis port)',
   io: `${IO_CHOICES.join('|')}  system interface for sockets; auto: io_uring if the kernel allows it (default: auto)`,
   slowThreshold: 'TIME  henge slow and SLOWLOG list requests that take this long; 0: all requests (default: 10ms)',
   logLevel: `LEVEL  ${LOG_LEVELS.join(', ')} (default: info)`,
@@ -271,10 +284,13 @@ export function loadConfig({ flags, environment }: ConfigInput): LoadedConfig {
     });
     throw new ConfigError(mistakes.join('\n'));
   }
-  const { memory, maxValue, registry } = parsed.data;
+  const { memory, maxValue, registry, redis } = parsed.data;
+  const redisMaxValue = Math.min(REDIS_VALUE_BYTES_DEFAULT, largestValueIn(memory));
   const config = {
     ...parsed.data,
     ...(!chosen.has('maxValue') && { maxValue: Math.min(maxValue, largestValueIn(memory)) }),
+    ...(redis && !chosen.has('maxValue') && { redisMaxValue }),
+    ...(redis && !chosen.has('idleTimeout') && { keepsIdleRedis: true }),
     ...(!chosen.has('leaseTtl') && registry.startsWith('kubernetes:') && { leaseTtl: KUBERNETES_LEASE_MS }),
   };
   checkNames(environment);

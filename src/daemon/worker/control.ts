@@ -5,7 +5,6 @@
  * On a node without users, a client's hello is accepted as it is. Hellos of users and of nodes are answered with a
  * challenge, and only the proof that follows opens the connection (protocol/password.ts).
  */
-
 import { countSlots, SlotSets, type TopologyView, type WorkerCore, withoutRows } from '../../cluster/index.js';
 import {
   type Agreement,
@@ -40,6 +39,7 @@ import { clusterIdOf } from '../auth/peer-dial.js';
 import { checkPeer, peerChallenge } from '../auth/peer-secret.js';
 import type { Rights } from '../auth/rights.js';
 import type { Entitled } from '../auth/roles.js';
+import { storedBytesMaxOf } from '../config/value-limit.js';
 import type { WorkerBoot } from '../ipc/messages.js';
 import { Inventory } from './inventory.js';
 import { LargeSlotFinder } from './large-slots.js';
@@ -254,7 +254,7 @@ export class Control {
       nodeNumber: self.number,
       epoch: this.arena.epoch(),
       valueBytesMax: config.maxValue,
-      frameBytesMax: REQUEST_HEADER_BYTES + Limit.EXTRAS_BYTES_MAX + Limit.KEY_BYTES_MAX + config.maxValue,
+      frameBytesMax: REQUEST_HEADER_BYTES + Limit.EXTRAS_BYTES_MAX + Limit.KEY_BYTES_MAX + storedBytesMaxOf(config),
     });
   }
 

@@ -52,7 +52,7 @@ export class DataPlane {
   readonly traffic: TrafficMeter;
 
   constructor(private readonly parts: DataPlaneOptions) {
-    const { native, cluster, io, clientsMax, idleTimeoutMs, certificates } = parts;
+    const { native, cluster, io, clientsMax, idleTimeoutMs, keepsIdleRedis, certificates } = parts;
     this.traffic = new TrafficMeter(native, this.#guests);
     const dispatcher = new Dispatcher(native, cluster, {
       onControl: (frame) => this.#onControl(frame),
@@ -61,7 +61,9 @@ export class DataPlane {
         parts.entry.ended(connection);
       },
     });
-    this.io = native.serve({ io, clientsMax, idleTimeoutMs, certificates }, () => dispatcher.dispatch());
+    this.io = native.serve({ io, clientsMax, idleTimeoutMs, keepsIdleRedis, certificates }, () =>
+      dispatcher.dispatch(),
+    );
   }
 
   /** A server that does not listen yet, for sockets that native code cannot open itself. */

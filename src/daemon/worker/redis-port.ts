@@ -11,6 +11,7 @@ import { type Authenticator, TOO_MANY } from '../auth/authenticator.js';
 import { clusterIdOf } from '../auth/peer-dial.js';
 import { rightsOf } from '../auth/rights.js';
 import { ACK_LEVELS } from '../config/config.js';
+import { storedBytesMaxOf } from '../config/value-limit.js';
 import type { WorkerBoot } from '../ipc/messages.js';
 import type { Guest } from './control.js';
 
@@ -47,10 +48,10 @@ export class RedisPort {
         maxmemory: config.memory,
         'maxmemory-policy': 'allkeys-lfu',
         maxclients: config.maxConnections,
-        timeout: Math.ceil(config.idleTimeout / 1_000),
+        timeout: config.keepsIdleRedis ? 0 : Math.ceil(config.idleTimeout / 1_000),
         databases: 16,
         port,
-        'proto-max-bulk-len': config.maxValue,
+        'proto-max-bulk-len': storedBytesMaxOf(config),
         'notify-keyspace-events': '',
         'slowlog-max-len': 128,
         save: '',

@@ -146,6 +146,7 @@ class NodeWorker {
       io: config.io,
       clientsMax: config.maxConnections,
       idleTimeoutMs: config.idleTimeout,
+      keepsIdleRedis: config.keepsIdleRedis,
       farewellMs: config.farewell,
       certificates: this.#certificates,
     });

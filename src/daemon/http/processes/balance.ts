@@ -5,6 +5,7 @@
  */
 import type { Config } from '../../config/config.js';
 import { WORKER_BYTES } from '../../config/memory-advice.js';
+import { storedBytesMaxOf } from '../../config/value-limit.js';
 
 const MIB = 2 ** 20;
 /** Each call to the data port may bring `--max-value` bytes before any budget can count them. */
@@ -29,10 +30,13 @@ export interface Load {
 }
 
 /** `memoryBytes`: the limit of the machine, or of the node's control group. */
-export function serversMaxOf(config: Pick<Config, 'workers' | 'memory' | 'maxValue'>, memoryBytes: number): number {
-  const { workers, memory, maxValue } = config;
+export function serversMaxOf(
+  config: Pick<Config, 'workers' | 'memory' | 'maxValue' | 'redisMaxValue'>,
+  memoryBytes: number,
+): number {
+  const { workers, memory } = config;
   const byMemory = (memoryBytes - memory - workers * WORKER_BYTES) / SERVER_BYTES;
-  const byCalls = CALLS_BYTES_MAX.node / (CALLS_MIN * maxValue);
+  const byCalls = CALLS_BYTES_MAX.node / (CALLS_MIN * storedBytesMaxOf(config));
   return Math.max(1, Math.floor(Math.min(workers, byMemory, byCalls)));
 }
 

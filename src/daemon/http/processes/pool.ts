@@ -12,6 +12,7 @@
 import type { AddressInfo, Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { memoryLimit } from '../../config/machine.js';
+import { storedBytesMaxOf } from '../../config/value-limit.js';
 import type { OwnSide } from '../../ipc/own-client.js';
 import { Budget, type BudgetName, budgetsOf } from '../budget.js';
 import { CONNECTIONS_MAX, type Connection } from '../connections.js';
@@ -53,7 +54,7 @@ export class Pool implements Siblings {
     private readonly parts: PoolParts,
   ) {
     this.#gate = new Gate(boot.config, parts.users);
-    this.#calls = new Budget(callsMaxOf(boot.config.maxValue, 1));
+    this.#calls = new Budget(callsMaxOf(storedBytesMaxOf(boot.config), 1));
     this.#server = new HttpServer({
       ...boot,
       ...reportersOf(parts.report),
@@ -185,7 +186,7 @@ export class Pool implements Siblings {
 
   /** Returns the calls that each server may make at a time. */
   #shareCalls(servers: number): number {
-    const callsMax = callsMaxOf(this.boot.config.maxValue, servers);
+    const callsMax = callsMaxOf(storedBytesMaxOf(this.boot.config), servers);
     this.#calls.resize(callsMax);
     for (const child of this.#children) child.tell({ kind: 'calls', callsMax });
     return callsMax;
