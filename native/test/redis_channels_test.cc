@@ -100,6 +100,41 @@ TEST("a gap disconnects a subscriber, and no other client") {
   CHECK_TEXT(other.ask("PUBSUB NUMSUB c"), "[c,:0]");
 }
 
+TEST("a subscriber outlasts another node, and is disconnected at its return only if a message was lost") {
+  for (const bool isLost : {false, true}) {
+    Stage stage;
+    stage.isolated.insert(1);
+    if (isLost) stage.publisher.send(commandsOf("PUBLISH c 1"));
+    stage.pass(4'000);
+    stage.list({2, 3});
+    stage.pass(12'000);
+    CHECK_TEXT(RedisClient(stage, 2).ask("PUBLISH c 2"), ":1");
+    stage.isolated.clear();
+    stage.list({1, 2, 3});
+    stage.pass(2'000);
+    CHECK(stage.subscriber.socket().isEnded == isLost);
+  }
+}
+
+TEST("a subscriber is disconnected while a present node stays out of reach") {
+  Stage stage;
+  stage.isolated.insert(3);
+  stage.pass(13'000);
+  CHECK(stage.subscriber.socket().isEnded);
+}
+
+TEST("a client without subscriptions outlasts the idle timeout only if Redis clients are exempt") {
+  for (const bool isExempt : {false, true}) {
+    Stage stage;
+    EngineLimits limits;
+    limits.idleTicksMax = ticks(1'000);
+    limits.keepsIdleRedis = isExempt;
+    stage.host(1).engine.limit(limits);
+    stage.pass(3'000);
+    CHECK(stage.publisher.socket().isEnded != isExempt);
+  }
+}
+
 TEST("a subscriber that does not read is closed at its limit, and its memory is freed at once") {
   Stage stage;
   stage.subscriber.socket().room = 0;

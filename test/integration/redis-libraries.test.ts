@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vitest';
 import { ROOT } from '../../rig/paths.js';
 import { loadAddon } from '../../src/store/index.js';
+import { TestCluster } from '../support/cluster.js';
 import { needed, outputOf } from './redis-clients/programs.js';
 import { SharedCluster } from './redis-clients/shared-cluster.js';
 
@@ -17,6 +18,7 @@ const { hasDjangoRedis, SYSTEM_PYTHON } = (await import(join(ROOT, 'scripts/setu
   hasDjangoRedis(): boolean;
   SYSTEM_PYTHON: string;
 };
+const { CACHES } = (await import(join(ROOT, 'test/support/redis-libraries/caches.mjs'))) as { CACHES: object };
 
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 const PAGE = read('docs/integrations/redis-libraries.md');
@@ -65,16 +67,16 @@ beforeAll(async () => {
 }, 600_000);
 afterAll(() => Promise.all([plain.stop(), scripted.stop()]));
 
-async function outcomeOf(
-  { name, isPython }: Row,
-  { hasScripts = false, hasSetting = false },
-  { skip }: TestContext,
-): Promise<string> {
+async function outcomeOf(row: Row, { hasScripts = false, hasSetting = false }, { skip }: TestContext): Promise<string> {
   skip(hasScripts && !hasLua, 'Lua 5.1 is not installed');
-  skip(isPython && !hasPython, 'django-redis is not installed');
+  skip(row.isPython && !hasPython, 'django-redis is not installed');
   const cluster = hasScripts ? scripted : plain;
   await cluster.empty();
-  const trial = JSON.stringify({ name, urls: [cluster.url('a'), cluster.url('b')], entries: ENTRIES, hasSetting });
+  return runTrial(row, { urls: [cluster.url('a'), cluster.url('b')], entries: ENTRIES, hasSetting });
+}
+
+async function runTrial({ name, isPython }: Row, options: object): Promise<string> {
+  const trial = JSON.stringify({ name, ...options });
   const program = isPython ? 'test/programs/redis_libraries.py' : 'test/support/redis-libraries/main.mjs';
   const output = await outputOf(isPython ? SYSTEM_PYTHON : process.execPath, [join(ROOT, program), trial]);
   return /^(works|wrong|error)\b.*/m.exec(output)?.[0] ?? output;
@@ -108,6 +110,21 @@ describe.each(WITH_SETTING)('$name', (row) => {
   it.for(required)('fails as described unless it %s', async (name, context) => {
     expect(await outcomeOf(row, { ...settings, [name]: false }, context)).toMatch(failureOf(row));
   });
+});
+
+describe.each(['SIGKILL', 'SIGSTOP'])('while another node gets %s', (signal) => {
+  it.for([...WORKING, ...WITH_SETTING].filter(({ name }) => name in CACHES))(
+    '$name purges all',
+    { timeout: 120_000 },
+    async (row) => {
+      await using cluster = await TestCluster.start('abc', '--redis=127.0.0.1:0', '--memory=64mb', '--workers=1');
+      await cluster.isInSync();
+      const fault = { group: cluster.node('c').pid, signal };
+      // One app server, because a second purge would hide what the first has left.
+      const trial = { urls: [cluster.node('a').redisUrl], entries: ENTRIES / 10, hasSetting: true, fault };
+      expect(await runTrial(row, trial)).toBe('works');
+    },
+  );
 });
 
 it.for(FAILING)('$name fails as described', async (row, context) => {

@@ -24,6 +24,8 @@ import { NodeDoor } from '../support/node-door.js';
 
 const REDIS = '--redis=127.0.0.1:0';
 const PATIENCE = { timeout: 30_000, interval: 50 };
+/** Longer than the silence that ends a feed, and than the interval of gaps while one is missing. */
+const [FEED_LOST_MS, DOUBT_OVER_MS] = [4_000, 11_000];
 const KEYS = Array.from({ length: 30 }, (_, index) => `key:${index}`);
 
 /** One connection that sends nothing by itself, and is not opened again. */
@@ -88,6 +90,18 @@ describe('with users', () => {
     expect(await cluster.node('a').event('sign-in-refused')).toMatchObject({ user: 'app', address: '127.0.0.1' });
     const pipelined = [redis.call('AUTH', 'app', 'pässword'), redis.get('key'), redis.call('ACL', 'WHOAMI')];
     expect(await Promise.all(pipelined)).toEqual(['OK', null, 'app']);
+  });
+
+  test('a set that is too large deletes only keys that its user may write', async () => {
+    using app = await as('app', 'pässword');
+    using reader = await as('reader', 'reading');
+    using shop = await as('shop', 'shopping');
+    const large = Buffer.alloc(5_000_000);
+    await app.mset('foreign', 'old', 'cart:own', 'old');
+    await expect(reader.set('foreign', large)).rejects.toThrow('--max-value');
+    await expect(shop.mset('cart:own', large, 'foreign', 'new')).rejects.toThrow('--max-value');
+    await expect(shop.multi().set('cart:own', large).set('foreign', 'new').exec()).rejects.toThrow('EXECABORT');
+    expect([await app.getdel('foreign'), await app.get('cart:own')]).toEqual(['old', null]);
   });
 
   test('a password alone is that of the user default', async () => {
@@ -265,7 +279,7 @@ test('a node stops gracefully without waiting for a subscriber that never closes
   idle.destroy();
 });
 
-test('subscribers stay while another node stops gracefully, and are disconnected when one dies', async () => {
+test('subscribers stay while another node stops gracefully, freezes or dies', async () => {
   await using cluster = await TestCluster.start('abcd', '--workers=2', REDIS);
   await cluster.isInSync();
   using subscriber = open(cluster.node('a').redisUrl);
@@ -278,9 +292,26 @@ test('subscribers stay while another node stops gracefully, and are disconnected
     cluster.node(name).signal('SIGTERM');
     await cluster.node(name).ended;
   }
-  const ended = once(subscriber, 'end');
+  const reaches = async (name: string) => {
+    using publisher = open(cluster.node(name).redisUrl);
+    await expect.poll(() => publisher.publish('news', name), PATIENCE).toBe(1);
+  };
+  cluster.node('d').signalAll('SIGSTOP');
+  await sleep(FEED_LOST_MS);
+  await reaches('c');
+  cluster.node('d').signalAll('SIGCONT');
+  await reaches('d');
   cluster.node('d').killAll();
-  await ended;
+  await sleep(DOUBT_OVER_MS);
+  await reaches('c');
+}, 120_000);
+
+test('idle connections are closed only if --idle-timeout is set', async () => {
+  await using usual = await TestCluster.start('a', '--workers=1', REDIS);
+  using redis = open(usual.node('a').redisUrl);
+  expect(await redis.config('GET', 'timeout')).toEqual(['timeout', '0']);
+  await using strict = await TestCluster.start('a', '--workers=1', '--idle-timeout=1s', REDIS);
+  expect(await allAnswers(strict.node('a').redis, 'PING\r\n')).toBe('+PONG\r\n');
 });
 
 describe('a port that another process has', () => {

@@ -61,11 +61,11 @@ describe.skipIf(!hasLua)('scripts on nodes with two workers', () => {
   test.for([
     "'zadd', KEYS[2], 1, ARGV[1], 2, ARGV[2]",
     "'hset', KEYS[2], ARGV[1], ARGV[2]",
-    "'setrange', KEYS[2], 2e6, 'x'",
+    "'setrange', KEYS[2], 5e6, 'x'",
     "'get', ARGV[1]",
   ])('a limit voids the script, although it is caught: %s', async (words) => {
     const script = `redis.call('set', KEYS[1], 1) redis.pcall(${words}) return 1`;
-    const reply = redis.eval(script, 2, '{v}a', '{v}b', 'a'.repeat(530_000), 'b'.repeat(530_000));
+    const reply = redis.eval(script, 2, '{v}a', '{v}b', 'a'.repeat(1_060_000), 'b'.repeat(1_060_000));
     await expect(reply).rejects.toThrow(/at most|maximum allowed/);
     expect(await redis.exists('{v}a', '{v}b')).toBe(0);
   });

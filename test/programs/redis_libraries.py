@@ -3,6 +3,7 @@
 import json
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import redis
 from django.conf import settings
@@ -30,6 +31,11 @@ def try_django_redis():
     assert last.get_many(entries) == entries, "entries are missing"
     last.delete_pattern("entry-*", itersize=1000)
     assert not first.get_many(entries), "entries are stale"
+
+    first.set("list", "x" * 1_800_000)
+    with suppress(redis.ResponseError):
+        first.set("list", "x" * 5_000_000)
+    assert last.get("list") is None, "an entry that grew too large is stale"
 
 
 def try_lock():

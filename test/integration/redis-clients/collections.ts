@@ -24,14 +24,14 @@ export function describeCollections(cluster: SharedCluster): void {
   });
 
   describe('a limit in a transaction', () => {
-    const half = 'x'.repeat(600_000);
+    const half = 'x'.repeat(1_200_000);
     const tooMany = namesOf(8_193).flatMap((name) => ['1', name]);
 
     it.for<[string, ...string[]]>([
       ['zadd', '{t}new', ...tooMany],
       ['hset', '{t}new', 'a', half, 'b', half],
       ['append', '{t}half', half],
-      ['setrange', '{t}new', '2000000', 'x'],
+      ['setrange', '{t}new', '5000000', 'x'],
       ['hscan', '{t}hash', '0', 'match', 'x'.repeat(2_000)],
       ['keys', 'x'.repeat(2_000)],
       ['msetnx', 'a', '1', 'b', '1'],
@@ -50,7 +50,7 @@ export function describeCollections(cluster: SharedCluster): void {
       const [redis, subscriber] = [cluster.ioredis('a'), cluster.ioredis('b')];
       await subscriber.subscribe('limits');
       const heard = once(subscriber, 'message');
-      const multi = redis.multi().incr('other').incr('key').setrange('key', 2e6, 'x').publish('limits', 'void');
+      const multi = redis.multi().incr('other').incr('key').setrange('key', 5e6, 'x').publish('limits', 'void');
       await expect(multi.exec()).rejects.toThrow(/^ERR A part of the transaction may have been applied.*'setrange'/);
       expect(await redis.mget('other', 'key')).toEqual(['1', null]);
       await redis.publish('limits', 'next');
@@ -68,7 +68,7 @@ export function describeCollections(cluster: SharedCluster): void {
       expect(await redis.zadd('key', ...scored)).toBe(8_192);
       await expect(redis.zadd('key', 7, 'name0', 7, 'more')).rejects.toThrow(refusal);
       expect(await redis.zincrby('key', 1, 'name0')).toBe('1.1');
-      await expect(redis.zadd('large', 1, 'a'.repeat(600_000), 2, 'b'.repeat(600_000))).rejects.toThrow(refusal);
+      await expect(redis.zadd('large', 1, 'a'.repeat(1_200_000), 2, 'b'.repeat(1_200_000))).rejects.toThrow(refusal);
       expect(await redis.exists('large')).toBe(0);
     });
 

@@ -26,7 +26,7 @@ export const DIFFERENCES: readonly Difference[] = [
     redis: /^\*\[/,
     henge: /^\*"-1"/,
   },
-  { name: 'a value has at most --max-value bytes', commands: ['SETRANGE a 2000000 x'], redis: /^:/, henge: /^-/ },
+  { name: 'a value has at most --max-value bytes', commands: ['SETRANGE a 5000000 x'], redis: /^:/, henge: /^-/ },
   { name: 'HTTP gets an error before the close', commands: ['POST /'], redis: /closed/, henge: /not HTTP/ },
   {
     name: 'the pattern * matches the empty channel',

@@ -1,27 +1,43 @@
-/** Caches and session stores. Each is opened as `{ set(key), has(key), invalidate() }`. */
+/**
+ * Caches and session stores. Each is opened as `{ set(key), has(key), invalidate() }`. Those that can replace
+ * an entry also have `update(key, text)` and `textOf(key)`.
+ */
 import assert from 'node:assert';
 import { countCalls } from './callers.mjs';
 import { ioredis, load, nodeRedis3, nodeRedis4, nodeRedis6 } from './packages.mjs';
 
 const TTL_SECONDS = 3_600;
 const TTL_MS = TTL_SECONDS * 1_000;
+/** Lengths within the default limit of the Redis port, and beyond it. */
+const [LARGE, TOO_LARGE] = [1_800_000, 5_000_000];
 
 /** Every entry is a hit at another server, and none survives the invalidation. */
-export async function tryCache(servers, { entries }) {
+export async function tryCache(servers, { entries, fault }) {
   const at = (index) => servers[index % servers.length];
   const countHits = () => countCalls(entries, (index) => at(index + 1).has(`entry-${index}`));
   await countCalls(entries, (index) => at(index).set(`entry-${index}`));
   await Promise.all(servers.map((server) => server.settle?.()));
   const hits = await countHits();
   assert(hits === entries, `${hits} of ${entries} entries were stored`);
+  if (fault) process.kill(-fault.group, fault.signal);
   for (const server of servers) await server.invalidate();
   const stale = await countHits();
   assert(stale === 0, `${stale} of ${entries} entries are stale`);
+  if (at(0).update) await tryGrowth(at(0), at(1));
+}
+
+async function tryGrowth(writer, reader) {
+  await writer.update('list', 'x'.repeat(LARGE));
+  assert((await reader.textOf('list'))?.length === LARGE, 'a large entry was not stored');
+  await Promise.allSettled([writer.update('list', 'x'.repeat(TOO_LARGE))]);
+  assert((await reader.textOf('list')) === undefined, 'an entry that grew too large is stale');
 }
 
 const ofStore = (store, ttl = TTL_MS) => ({
   set: (key) => store.set(key, { key }, ttl),
   has: async (key) => (await store.get(key))?.key === key,
+  update: (key, text) => store.set(key, { text }, ttl),
+  textOf: async (key) => (await store.get(key))?.text,
   invalidate: () => (store.reset ? store.reset() : store.clear()),
 });
 
@@ -68,7 +84,11 @@ export const CACHES = {
   },
   async 'connect-redis 9.0'(url) {
     const store = new (load('connect-redis').RedisStore)({ client: await nodeRedis6(url) });
-    return { ...ofStore(store), set: (key) => store.set(key, { key, cookie: {} }) };
+    return {
+      ...ofStore(store),
+      set: (key) => store.set(key, { key, cookie: {} }),
+      update: (key, text) => store.set(key, { text, cookie: {} }),
+    };
   },
   async 'typeorm 1.1'(url) {
     const { hostname: host, port } = new URL(url);
@@ -77,6 +97,8 @@ export const CACHES = {
     return {
       set: (identifier) => cache.storeInCache({ identifier, duration: TTL_MS, result: '[]' }),
       has: (identifier) => cache.getFromCache({ identifier }),
+      update: (identifier, result) => cache.storeInCache({ identifier, duration: TTL_MS, result }),
+      textOf: async (identifier) => (await cache.getFromCache({ identifier }))?.result,
       invalidate: () => cache.clear(),
     };
   },
