@@ -293,6 +293,144 @@ TEST("a forwarded write shows an item's wrapper only to a user who may read") {
   }
 }
 
+// ---- repeats of lost writes ----
+
+// The client's commands reach node 2, or not, and get no answer. Then node 3 leads.
+struct Losing : Changing {
+  Losing(const std::string& before, const std::string& lost, bool hasRun) {
+    client.ask(before);
+    pass(10);
+    (hasRun ? way(1, 2).holdsAnswers : way(1, 2).holdsRequests) = true;
+    client.ask(lost);
+  }
+  std::string other(const std::string& script) { return RedisClient(*this, 3).ask(script); }
+  std::string failOver() {
+    seal(EVERY_SLOT);
+    give(EVERY_SLOT);
+    take(EVERY_SLOT);
+    cut(way(1, 2));
+    pass(300);
+    return client.heard();
+  }
+
+  RedisClient client{*this};
+};
+
+TEST("idempotent writes that were lost run at the next leader, in order and with their own replies") {
+  Losing mesh("MSET a 1 b 1 c 1 d 1 e 1; HSET h f 1 g 1 i 1; ZADD z 1 m",
+              "UNLINK a b no; SET c 2; DEL c; DEL d; SETEX d 9 2; HDEL h f; HDEL h g; "
+              "MULTI; ZREM z m; EXPIRE e 0; EXISTS no2; EXEC; GET d",
+              false);
+  CHECK_TEXT(mesh.failOver(), ":2; +OK; :1; :1; +OK; :1; :1; +OK; +QUEUED; +QUEUED; +QUEUED; [:1,:1,:0]; 2");
+  CHECK_TEXT(mesh.other("EXISTS a b c e z; HKEYS h"), ":0; [i]");
+}
+
+TEST("a lost purge of thousands of keys in one slot is repeated") {
+  std::string sets = "PING";
+  std::string keys;
+  for (int i = 0; i < 2'500; i++) {
+    if (i % 10 == 0) sets += "; SET {k}" + std::to_string(i) + " v";
+    keys += " {k}" + std::to_string(i);
+  }
+  Losing mesh(sets, "DEL" + keys, false);
+  CHECK_TEXT(mesh.failOver(), ":250");
+  CHECK_TEXT(mesh.other("EXISTS" + keys), ":0");
+}
+
+TEST("a delete that has lost only its answer succeeds, and a set does not come back after a flush") {
+  CHECK_TEXT(Losing("SET k v", "DEL k", true).failOver(), ":0");
+  Losing mesh("PING", "SET k v", true);
+  CHECK_TEXT(mesh.other("FLUSHALL"), "+OK");
+  CHECK(contains(mesh.failOver(), "may have been applied"));
+  CHECK_TEXT(mesh.other("GET k"), "(nil)");
+}
+
+TEST("a repeat undoes no later write, not even of the same millisecond, and still changes its other keys") {
+  for (const auto& [lost, later, values] : {std::tuple{"DEL k {k}2", "SET k new", "[new,(nil)]"},
+                                            {"MSET k mine {k}2 mine", "SET k new", "[new,mine]"},
+                                            {"SET k mine", "DEL k", "[(nil),old]"}}) {
+    for (const bool hasRun : {false, true}) {
+      Losing mesh("MSET k old {k}2 old", lost, hasRun);
+      CHECK(!mesh.other(later).empty());
+      CHECK(contains(mesh.failOver(), "may have been applied"));
+      CHECK_TEXT(mesh.other("MGET k {k}2"), values);
+    }
+  }
+}
+
+TEST("a lost write that counts, has a condition or returns a value is not repeated") {
+  for (const char* lost : {"INCR k", "APPEND k 1", "SET k 2 XX", "SET k 2 GET", "MULTI; DEL k; INCRBY k 5; EXEC"}) {
+    Losing mesh("SET k 1", lost, false);
+    CHECK(contains(mesh.failOver(), "may have been applied"));
+    CHECK_TEXT(mesh.other("GET k"), "1");
+  }
+}
+
+TEST("a repeat that finds no leader, or one without the guard, does not deny its first try") {
+  for (const bool isOld : {false, true}) {
+    Losing mesh("SET k 1", "DEL k", false);
+    mesh.alter = [](std::string* bytes) {
+      if (contains(*bytes, ".unless-newer")) bytes->at(bytes->find(".unless-newer")) = '?';
+    };
+    if (!isOld) mesh.cut(mesh.way(1, 3));
+    const std::string early = mesh.failOver();
+    mesh.pass(5'000);
+    CHECK(contains(early + mesh.client.heard(), "may have been applied"));
+    CHECK_TEXT(mesh.other("GET k"), "1");
+  }
+}
+
+// ---- clients that have gone ----
+
+TEST("a client that gives up on a failed leader leaves no write behind, however long its pipeline is") {
+  for (const bool isSilent : {false, true}) {
+    Mesh mesh({2});
+    RedisClient client(mesh);
+    if (isSilent) mesh.way(1, 2).holdsRequests = true;
+    else mesh.cut(mesh.way(1, 2));
+    // The second half is for the entry itself.
+    for (const std::string& key : {mesh.key(1), mesh.key(0)}) {
+      for (int i = 0; i < 5'000; i++) client.socket().input += commandsOf("INCR " + key);
+    }
+    mesh.pass(1'000);
+    CHECK(client.socket().input.empty() && client.socket().isReadable);
+    mesh.host(1).engine.finished(client.connection);
+    mesh.carry();
+    if (isSilent) mesh.cut(mesh.way(1, 2));
+    mesh.redial();
+    mesh.pass(200);
+    CHECK(mesh.writes() == 0 && client.replies().size() == 10'000 && client.socket().isEnded);
+  }
+}
+
+TEST("a client that pipes commands in and closes loses none to a hand-over") {
+  Changing mesh;
+  RedisClient client(mesh);
+  mesh.seal(EVERY_SLOT);
+  for (int i = 0; i < 1'000; i++) client.socket().input += commandsOf("INCR n");
+  mesh.carry();
+  mesh.host(1).engine.finished(client.connection);
+  mesh.give(EVERY_SLOT);
+  mesh.pass(2'000);
+  mesh.take(EVERY_SLOT);
+  mesh.pass(200);
+  CHECK_TEXT(RedisClient(mesh).ask("GET n"), "1000");
+}
+
+TEST("a client that pipes commands in and closes loses only those of a failed leader") {
+  Mesh mesh({3});
+  RedisClient client(mesh);
+  mesh.cut(mesh.way(1, 2));
+  for (uint32_t i = 0; i < 900; i++) client.socket().input += commandsOf("INCR " + mesh.key(i % 3));
+  mesh.carry();
+  mesh.host(1).engine.finished(client.connection);
+  mesh.carry();
+  mesh.redial();
+  mesh.pass(200);
+  const std::string mget = joined({"MGET ", mesh.key(0), " ", mesh.key(1), " ", mesh.key(2)});
+  CHECK_TEXT(RedisClient(mesh).ask(mget), "[300,(nil),300]");
+}
+
 // ---- graceful stops ----
 
 TEST("requests that a farewell leaves unanswered did not run, and go to the next leader") {

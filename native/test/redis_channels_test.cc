@@ -50,7 +50,7 @@ TEST("a transaction whose write is lost publishes nothing") {
   stage.way(1, 2).holdsRequests = true;
   stage.publisher.ask("MULTI; SET " + stage.key + " v; PUBLISH c 1; EXEC");
   stage.cut(stage.way(1, 2));
-  stage.carry();
+  stage.pass(Routes::FAILOVER_MS_MIN + 200);  // its repeat finds no leader
   CHECK(contains(stage.publisher.heard(), ",-ERR A part of the transaction failed"));
   CHECK_TEXT(stage.subscriber.heard(), "");
 }

@@ -1,5 +1,6 @@
 /** Planted bugs: the simulator must catch each of them within its first seeds. */
 import { simulateRedisFailover } from './redis-failover.js';
+import { simulateRedisWrites } from './redis-writes.js';
 import { simulateRegions } from './regions/run.js';
 import { bugWorldOf } from './regions/worlds.js';
 import { simulateRestarts } from './restarts/run.js';
@@ -115,6 +116,7 @@ export async function firstProblem(mutation: Mutation): Promise<string | undefin
 function simulateBug(mutation: Mutation, seed: number): Promise<Pick<RunResult, 'problems'>> {
   const mutations = new Set([mutation]);
   if (MUTATIONS[mutation].startsWith('Redis reads:')) return simulateRedisFailover(seed, mutations);
+  if (MUTATIONS[mutation].startsWith('Redis writes:')) return simulateRedisWrites(seed, mutations);
   if (mutation in PLOT_OF) return simulateSlow(plotOf(seed, PLOT_OF[mutation]), mutations);
   if (MUTATIONS[mutation].startsWith('restarts:')) return simulateRestarts(seed, mutations);
   if (MUTATIONS[mutation].startsWith('returns:')) return simulateReturns(returnsPlotOf(seed), mutations);

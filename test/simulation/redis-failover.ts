@@ -22,7 +22,7 @@ const LAST_CALL_MS = 8_000;
 const END_MS = 9_000;
 const PAUSE_MS = 100;
 
-const FAULTS: readonly ((victim: SimNode, world: World) => void)[] = [
+export const FAULTS: readonly ((victim: SimNode, world: World) => void)[] = [
   (victim) => victim.pause(),
   (victim) => victim.crash(true),
   ({ name }, { nodes, network, registry }) => {

@@ -15,6 +15,7 @@
  * - `tags`: the applications use tags, in the worlds of `--tags`.
  * - `locks`: applications compete for locks, in the worlds of `world`.
  * - `redis reads`: a node fails, and Redis clients read from its replicas (redis-failover.ts).
+ * - `redis writes`: a node fails, and the entry repeats or drops their writes (redis-writes.ts).
  * - `scripts`: Redis clients use scripts and sorted sets, in the worlds of `--forwarding`.
  * - `found`: seeds that found bugs which no other test shows.
  */
@@ -22,6 +23,7 @@
 import { orderPlotOf, STORY_NAMES } from './order/plots.js';
 import { simulateOrder } from './order/run.js';
 import { REDIS_FAILOVER_SEEDS, simulateRedisFailover } from './redis-failover.js';
+import { REDIS_WRITES_SEEDS, simulateRedisWrites } from './redis-writes.js';
 import { simulateRestarts } from './restarts/run.js';
 import { returnsPlotOf, STORIES } from './returns/plots.js';
 import { simulateReturns } from './returns/run.js';
@@ -189,6 +191,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
   ...Object.entries(FORWARDING_WORLDS).map(([name, world], at): [string, Scene] => [
     `scripts: world ${name}`,
     () => reaching(withScripts(withForwarding(world, at + 1)), hasLua() ? [FELL_BACK, RAN_BY_HASH] : []),
+  ]),
+  ...upTo(REDIS_WRITES_SEEDS).map((seed): [string, Scene] => [
+    `redis writes: seed ${seed}`,
+    () => simulateRedisWrites(seed),
   ]),
   ...upTo(REDIS_FAILOVER_SEEDS).map((seed): [string, Scene] => [
     `redis reads: seed ${seed}`,

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "../../store/spec.h"
+#include "../../store/types.h"
 #include "refusal_reasons.h"
 #include "results.h"
 #include "words.h"
@@ -40,6 +41,7 @@ struct Batch {
   uint32_t tasks = 0;
   uint32_t writes = 0;  // among the tasks
   std::string bytes = {};
+  Version sentAt = {};  // set by the carrier of forwarded writes: the epoch, and the time by their node's clock
 };
 
 // False: *tasks does not begin with a whole task.

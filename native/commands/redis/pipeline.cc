@@ -24,7 +24,6 @@ constexpr size_t SHARED_BYTES_MAX = 16 * 1024;
 constexpr size_t SHARED_BYTES_RESERVED = 1'000;
 // The ticket of a message whose answer nobody waits for. No command has this number.
 constexpr uint64_t UNISSUED_TICKET = uint64_t{1} << 61;
-constexpr std::string_view LOST = "ERR The connection to the key's leader was lost; the command may have been applied";
 constexpr std::string_view UNCONFIRMED = "ERR Too few replicas confirmed the write; the command may have been applied";
 
 }  // namespace
@@ -197,6 +196,8 @@ bool Pipeline::pump(Carrier& carrier, uint64_t nowMs) {
   bool hasEnded = publish(carrier);
   hasEnded = stepJobs() || hasEnded;
   if (errands_.empty() || !scriptMessages_.empty()) return hasEnded;
+  if (std::exchange(front_, firstErrand_) != firstErrand_) frontSinceMs_ = nowMs;
+  if (presence_ != Presence::OPEN) hasEnded = dropAbandoned() || hasEnded;
   std::bitset<protocol::SLOTS> isTaken;
   const uint64_t heardBefore = heardBytes_;
   budget_.spend(errands_.size() * ERRAND_NS);
@@ -227,6 +228,7 @@ bool Pipeline::dispatch(Carrier& carrier, uint64_t first, std::vector<OpenBatch>
   Errand& head = errandAt(first);
   const Task& task = head.task;
   const uint16_t node = task.node != 0 ? task.node : routes_.leaderOf(task.slot);
+  if (head.lostAt != 0) return sendRepeat(carrier, first, node, nowMs);
   const bool awaitsTakeOver = head.wasNotReady && mayDegrade(head) && routes_.isFailingOver(task.slot);
   if (awaitsTakeOver || (task.node == 0 && routes_.hasFailed(node))) return divert(carrier, first, node, nowMs);
   const bool mayShare = task.node == 0 && head.deadlineMs == 0 && task.commands.size() < SHARED_BYTES_MAX;
@@ -264,6 +266,7 @@ bool Pipeline::divert(Carrier& carrier, uint64_t first, uint16_t leader, uint64_
 
 // A task is recalled once, because its own work may be what silences the leader.
 bool Pipeline::recall(uint64_t ticket) {
+  strand(errandAt(ticket));
   bool isNew = false;
   for (uint64_t number = ticket; number != 0; number = errandAt(number).nextInBatch) {
     if (!mayDegrade(errandAt(number))) return false;
@@ -289,21 +292,26 @@ void Pipeline::addSlot(OpenBatch* batch, uint64_t first, uint64_t nowMs) {
     store(store(head, task.slot), static_cast<uint32_t>(commands.size()));
     if (bytes.capacity() < sizeof head + commands.size()) bytes.reserve(bytes.size() + sizeof head + commands.size());
     bytes.append(head, sizeof head).append(commands);
-    errand->state = Errand::State::SENT;
-    errand->sentTo = batch->node;
-    errand->isDegraded = batch->isDegraded;
-    errand->wasNotReady = false;
-    errand->nextInBatch = 0;
+    assert(errand->lostAt == 0 && "rule 3: a write in doubt is repeated only with its guard");
     if (errand->deadlineMs == 0) errand->deadlineMs = nowMs + routes_.failoverMs();
-    (batch->last == nullptr ? batch->ticket : batch->last->nextInBatch) = number;
-    batch->last = &*errand;
-    batch->tasks++;
-    if (errand->task.isWrite) batch->writes++;
+    enlist(batch, *errand, number);
   }
   batch->slots++;
   underWay_++;
   budget_.spend((firstErrand_ + errands_.size() - first) * ERRAND_NS);
   budget_.spendRequest(bytes.size() - bytesBefore);
+}
+
+void Pipeline::enlist(OpenBatch* batch, Errand& errand, uint64_t number) {
+  errand.state = Errand::State::SENT;
+  errand.sentTo = batch->node;
+  errand.isDegraded = batch->isDegraded;
+  errand.wasNotReady = false;
+  errand.nextInBatch = 0;
+  (batch->last == nullptr ? batch->ticket : batch->last->nextInBatch) = number;
+  batch->last = &errand;
+  batch->tasks++;
+  if (errand.task.isWrite) batch->writes++;
 }
 
 // Sends a batch unless it is empty, and leaves it empty. True: it has ended already, so pump() must look at its tasks
@@ -313,6 +321,7 @@ bool Pipeline::send(Carrier& carrier, OpenBatch* batch, uint64_t nowMs) {
   OpenBatch full = std::exchange(*batch, {{batch->node}});
   std::string outcomes;
   const Carrier::Sent sent = full.node == 0 ? Carrier::Sent::NO : carrier.carry(&full, &outcomes);
+  if (full.writes > 0 && full.last->lostAt == 0) errandAt(full.ticket).sentAt = full.sentAt;
   if (sent == Carrier::Sent::UNDER_WAY) return false;
   hear(full.ticket, sent == Carrier::Sent::DONE ? Status::OK : Status::NOT_READY, outcomes, &outcomes, nowMs);
   return true;
@@ -321,6 +330,10 @@ bool Pipeline::send(Carrier& carrier, OpenBatch* batch, uint64_t nowMs) {
 void Pipeline::hear(uint64_t ticket, Status status, std::string_view outcomes, std::string* spare, uint64_t nowMs) {
   heardBytes_ += outcomes.size();
   if (status == Status::OK && outcomes.empty()) status = Status::IN_DOUBT;
+  const Errand& head = errandAt(ticket);
+  if (head.lostAt != 0) return hearRepeat(ticket, status, outcomes, nowMs);
+  for (uint64_t number = ticket; status == Status::IN_DOUBT && number != 0; number = errandAt(number).nextInBatch)
+    errandAt(number).sentAt = head.sentAt;
   for (uint64_t number = ticket; number != 0;) number = hearSlot(number, &status, &outcomes, spare, nowMs);
 }
 
@@ -356,12 +369,8 @@ uint64_t Pipeline::hearSlot(uint64_t first, Status* status, std::string_view* ou
       else *status = Status::IN_DOUBT;
       if (isPassing(its)) *outcomes = {};
     }
-    // A read is not repeated behind a later write of its client, which it might then see.
-    if (*status == Status::IN_DOUBT && number <= lastWrite)
-      end(errand, false, errorOf(errand.task.isWrite ? LOST : Error::NO_LEADER));
+    if (*status == Status::IN_DOUBT && number <= lastWrite) lose(errand, nowMs);
     else if (*status != Status::OK) repeat(errand, nowMs);
-    const bool mayHaveWritten = *status == Status::IN_DOUBT && errand.task.isWrite;
-    assert((!mayHaveWritten || errand.state == Errand::State::DONE) && "rule 3: a write in doubt is not repeated");
     number = errand.nextInBatch;
   }
   if (bytesBefore > 0) window_.noteAnswer(bytesBefore - outcomes->size());
@@ -411,7 +420,9 @@ void Pipeline::repeat(Errand& errand, uint64_t nowMs) {
   const bool isAway = node != 0 && !routes_.isPresent(node);
   if (errand.task.isOptional || isAway) return end(errand, false, {});
   const bool mayTryCopies = !errand.isDegraded && routes_.hasFailed(errand.sentTo) && mayDegrade(errand);
-  if (nowMs >= errand.deadlineMs && !mayTryCopies) return end(errand, false, errorOf(Error::NO_LEADER));
+  if (nowMs >= errand.deadlineMs && !mayTryCopies) return giveUp(errand);
+  const bool awaitsTakeOver = node == 0 && errand.wasNotReady && routes_.isFailingOver(errand.task.slot);
+  if (awaitsTakeOver || routes_.hasFailed(errand.sentTo)) strand(errand);
   errand.dueMs = nowMs + std::min(uint64_t{1} << errand.refusals, PAUSE_MS_MAX);
   if (uint64_t{1} << errand.refusals < PAUSE_MS_MAX) errand.refusals++;
 }
@@ -419,6 +430,7 @@ void Pipeline::repeat(Errand& errand, uint64_t nowMs) {
 void Pipeline::end(Errand& errand, bool hasRun, std::string results) {
   if (errand.refusal != nullptr) return end(errand, false, errorOf(*std::exchange(errand.refusal, nullptr)));
   errand.state = Errand::State::DONE;
+  if (errand.isStranded) stranded_--;
   std::string commands = std::exchange(errand.task.commands, {});
   bytes_ -= commands.size();
   Place& place = places_[errand.place - firstPlace_];

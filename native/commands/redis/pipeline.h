@@ -11,7 +11,8 @@
 //   a task ...                               is ...
 //   was refused, or could not be sent        repeated after 1 to 50 ms, for five seconds
 //   only reads, and was lost under way       repeated likewise
-//   writes, and was lost under way           never repeated (docs/internals/replication.md, rule 3): its error says so
+//   writes, and was lost under way           repeated where that is safe (repeats.h); otherwise its error says so
+//   writes, and its client has gone          dropped if it waits for a leader (pipeline_failures.cc)
 //   only reads, and its leader has failed    answered from the other copies (degraded_read.h), in its slot's order
 //   needs its leader, which has failed       not sent, and so repeated
 //
@@ -101,10 +102,17 @@ class Pipeline {
   void hear(uint64_t ticket, protocol::Status status, std::string_view outcomes, std::string* spare, uint64_t nowMs);
   // The node of a batch under way has failed. True: the caller is to end the batch, so that other copies answer it.
   bool recall(uint64_t ticket);
+  // Whether a task waits because its leader has failed.
+  bool isStranded() const { return stranded_ > 0; }
+  // The client has closed its side of the connection, or all of it.
+  void noteClosed(uint64_t nowMs);
+  // None of its further writes may run.
+  bool isGivenUp() const { return presence_ == Presence::GIVEN_UP; }
   // Takes the answer to a PUBLISH.
   void hearCount(uint64_t ticket, uint64_t count);
 
  private:
+  enum class Presence : uint8_t { OPEN, CLOSED, GIVEN_UP };
   struct Place {
     std::string result;  // empty: it has none yet
     std::unique_ptr<Job> job;
@@ -130,11 +138,14 @@ class Pipeline {
     bool wasNotReady = false;  // the leader's answer to its last try
     bool wasAnswered = false;  // a batch that had it
     bool wasRecalled = false;
+    bool isStranded = false;  // it has met a failed leader
     uint64_t nextInBatch = 0;
     uint16_t sentTo = 0;
+    uint16_t lostAt = 0;  // the node that may have run this write; 0: there is none
     uint8_t refusals = 0;
     uint64_t dueMs = 0;
     uint64_t deadlineMs = 0;  // 0: it was not tried yet
+    Version sentAt;           // as in Batch; only the first task of a batch has it, and lost ones
   };
   // A batch that is being filled. Its ticket is the number of its first errand.
   struct OpenBatch : Batch {
@@ -157,6 +168,7 @@ class Pipeline {
   bool mayDegrade(Errand& errand);
   bool divert(Carrier& carrier, uint64_t first, uint16_t leader, uint64_t nowMs);
   void addSlot(OpenBatch* batch, uint64_t first, uint64_t nowMs);
+  static void enlist(OpenBatch* batch, Errand& errand, uint64_t number);
   bool send(Carrier& carrier, OpenBatch* batch, uint64_t nowMs);
   uint64_t hearSlot(uint64_t first, protocol::Status* status, std::string_view* outcomes, std::string* spare,
                     uint64_t nowMs);
@@ -164,6 +176,12 @@ class Pipeline {
   bool deleteInstead(Errand& errand, std::string_view error);
   void repeat(Errand& errand, uint64_t nowMs);
   void end(Errand& errand, bool hasRun, std::string results);
+  void strand(Errand& errand);
+  void giveUp(Errand& errand);
+  void lose(Errand& errand, uint64_t nowMs);
+  bool sendRepeat(Carrier& carrier, uint64_t first, uint16_t leader, uint64_t nowMs);
+  void hearRepeat(uint64_t first, protocol::Status status, std::string_view outcome, uint64_t nowMs);
+  bool dropAbandoned();
 
   Routes& routes_;
   Budget& budget_;
@@ -175,6 +193,10 @@ class Pipeline {
   std::optional<Position> ownMessage_;  // while one is being published
   std::deque<Errand> errands_;
   uint64_t firstErrand_ = 1;
+  uint64_t front_ = 0;  // the first errand at the last pump()
+  uint64_t frontSinceMs_ = 0;
+  size_t stranded_ = 0;
+  Presence presence_ = Presence::OPEN;  // of the client
   std::vector<uint64_t> gathering_;  // places of jobs that are no barriers, and whose tasks have ended
   size_t underWay_ = 0;     // slots that have a batch, and batches for named nodes
   size_t bytes_ = 0;        // of tasks, jobs and results

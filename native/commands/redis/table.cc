@@ -10,6 +10,7 @@
 #include "inspection_commands.h"
 #include "keys.h"
 #include "multi.h"
+#include "repeats.h"
 #include "scripts/commands.h"
 #include "server_commands.h"
 #include "sorted_sets.h"
@@ -166,6 +167,7 @@ constexpr Command COMMANDS[] = {
     {".dump", 2, 0, ONE, dumpKey},
     {".restore", 4, W, ONE, restoreKey},
     {".unlink", 3, W, ONE, unlinkKey},
+    {".unless-newer", 2, 0, NO_KEY, unlessNewer},
     {".eval", -5, W, ONE},
     {".script", 3, 0, NO_KEY},
 };

@@ -17,6 +17,8 @@ using protocol::Status;
 // Values that a task reads or builds are in memory until it ends.
 constexpr size_t HELD_BYTES_MAX = 2 * RESULT_BYTES_MAX;
 constexpr uint64_t STEP_NS = 4;
+// The error of an estimate of another node's clock, as in a version: it comes from readings in whole milliseconds.
+constexpr uint64_t CLOCK_ERROR = uint64_t{1} << 16;
 
 // A hash is its fields and values as words, in the order in which they were added. False: the bytes are no such list.
 bool countFields(std::string_view bytes, size_t* fields) {
@@ -177,6 +179,36 @@ void Transaction::remove(std::string_view name) {
   key.isKnown = key.isLoaded = true;
   noteChange(&key, Opcode::DELETE);
   key.operation.isInvalidation = true;
+}
+
+bool Transaction::spareNewer(const Version& firstTry) {
+  return each(keys_.size(), [&](size_t i) {
+    Key& key = keys_[i];
+    ItemCopy stored;
+    budget_.spendKey(key.operation.key.size());
+    status_ = worker_.commits().read(key.operation, 0, &stored, false);
+    if (wouldUndo(key, stored, firstTry)) {
+      key.operation.opcode = Opcode::NOOP;
+      key.seen.reset();
+      key.isDecisive = false;
+      tally()++;
+      return true;
+    }
+    if (!key.seen) key.seen = stored.seen;
+    if (key.held.exists()) key.isWatched = key.isDecisive = true;
+    return true;
+  });
+}
+
+// A write in the millisecond of the first try counts as later. A delete has no further margin, which would keep old
+// values.
+bool Transaction::wouldUndo(const Key& key, const ItemCopy& stored, const Version& firstTry) const {
+  const uint64_t margin = key.held.exists() ? CLOCK_ERROR : 0;
+  const auto isLater = [&](const Version& version) {
+    return version.epoch > firstTry.epoch || version.time + margin >= firstTry.time;
+  };
+  if (stored.seen.exists) return isLater(stored.seen.version);
+  return key.held.exists() && (isLater(stored.seen.version) || isLater(worker_.store().clears().newest()));
 }
 
 void Transaction::publish(std::string_view command) {

@@ -110,6 +110,10 @@ class Transaction {
   // Ends the key in other regions, also if sets stay local, or if this region has nothing to change.
   void invalidate(std::string_view key) { find(key).operation.isInvalidation = true; }
 
+  // Takes back the changes of keys that were written since a first try (repeats.h), and counts those in tally().
+  // Returns as each() does.
+  bool spareNewer(const Version& firstTry);
+
   // Keeps a PUBLISH (words.h), which the entry runs after the commit.
   void publish(std::string_view command);
   std::string_view messages() const { return messages_; }
@@ -170,6 +174,7 @@ class Transaction {
   Key& find(std::string_view key);
   Key& read(std::string_view key, bool wantsValue);
   void noteChange(Key* key, protocol::Opcode opcode) const;
+  bool wouldUndo(const Key& key, const ItemCopy& stored, const Version& firstTry) const;
   void fetch(Key* key, bool wantsValue);
   protocol::Status copyFetched(std::string_view key, size_t bytesMax, ItemCopy* copy) const;
 

@@ -104,6 +104,8 @@ bool Engine::linkUp(int32_t number, uint16_t node, uint32_t features) {
 void Engine::finished(int32_t number) {
   Connection* connection = connections_.find(number);
   if (connection == nullptr) return;
+  // The pipeline must learn when its client closed.
+  if (!connection->isFinished() && connection->redis && !connection->redis->pipeline.isEmpty()) runLater(*connection);
   connection->advance(Remote::FINISHED);
   if (connection->isOwedAnswers()) return watch(*connection);
   // Requests that wait for answers on this link must fail at once.
@@ -140,6 +142,8 @@ void Engine::forget(Connection& connection) {
 void Engine::drop(int32_t number) {
   Connection* connection = connections_.find(number);
   if (connection == nullptr) return;
+  // After a partition, TCP would deliver writes that have long been repeated elsewhere.
+  if (session_.forwarder().awaitsAnswersOn(number)) outlet_->discardOnClose(number);
   outlet_->close(number);
   forget(*connection);
 }
@@ -312,7 +316,8 @@ void Engine::keep(Connection& connection, Piece piece) {
 // both ends stopped reading until the other one reads, neither would go on. Its answers are few and small.
 //
 // Redis never stops reading, and its blocking clients rely on that. So such a client's commands are read and kept, as
-// long as that leaves half of the connections' memory free.
+// long as that leaves half of the connections' memory free. So are those of a client that waits for a failover, since
+// its close comes behind them.
 void Engine::watch(Connection& connection) {
   connections_.count(connection);
   const bool mayRun = !connection.isWaiting() && connection.unsent.bytes() <= WAITING_BYTES_PAUSE;
@@ -320,7 +325,8 @@ void Engine::watch(Connection& connection) {
   const bool isBehind = hasRequests && connection.backlog.size() > WAITING_BYTES_PAUSE;
   const bool isAlwaysRead = connection.isLink() || connection.isFeed() || !connection.takesBytes();
   const bool isStuck = connection.redis && !connection.unsent.isEmpty() && tick_ - connection.sentAtTick >= STUCK_TICKS;
-  const bool isReadAhead = isStuck && !connection.isStranger() &&
+  const bool isStranded = isBehind && connection.redis && connection.redis->pipeline.isStranded();
+  const bool isReadAhead = (isStuck || isStranded) && !connection.isStranger() &&
                            connection.backlog.size() < redis::COMMAND_BYTES_MAX &&
                            connections_.heldBytes() < limits_.heldBytesMax / 2;
   const bool isReadable = !connection.isFinished() && (isReadAhead || (!isBehind && (isAlwaysRead || mayRun)));

@@ -39,6 +39,8 @@ class Outlet {
   // Closes this side of the connection: nothing more will be written.
   virtual void finish(int32_t connection) = 0;
   virtual void close(int32_t connection) = 0;
+  // Makes close() reset the connection, so that the kernel sends no more of its bytes.
+  virtual void discardOnClose(int32_t) {}
 
  protected:
   ~Outlet() = default;

@@ -85,6 +85,10 @@ class Forwarder {
   bool awaitsAnswers() const {
     return std::any_of(ways_.begin(), ways_.end(), [](const Way& way) { return !way.awaited.empty(); });
   }
+  bool awaitsAnswersOn(int32_t connection) const {
+    const auto awaits = [connection](const Way& way) { return way.connection == connection && !way.awaited.empty(); };
+    return std::any_of(ways_.begin(), ways_.end(), awaits);
+  }
   // The connections that are to be closed for their silence.
   std::vector<int32_t> silent(uint64_t nowMs) const;
 

@@ -56,6 +56,7 @@ class Encryption final : public Inlet, public Outlet {
   }
   void finish(int32_t connection) override;
   void close(int32_t connection) override;
+  void discardOnClose(int32_t connection) override { sockets_.discardOnClose(connection); }
 
  private:
   struct Line {

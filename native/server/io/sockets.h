@@ -37,6 +37,10 @@ class Sockets : public Outlet {
   // Sends collected bytes, waits for at most `ms` until a socket is ready, and hands in the bytes that have arrived.
   // Returns the attended descriptors that are readable.
   virtual const std::vector<int>& wait(int ms) = 0;
+  void discardOnClose(int32_t connection) final {
+    const linger atOnce = {1, 0};
+    setsockopt(descriptorOf(connection), SOL_SOCKET, SO_LINGER, &atOnce, sizeof atOnce);
+  }
 
  protected:
   // How many bytes a send has taken, from its result or the negative errno. A broken connection takes all bytes, so

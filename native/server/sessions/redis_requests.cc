@@ -43,6 +43,12 @@ std::string traceOf(const redis::Words& words) {
   return trace;
 }
 
+// What the store's clock of another node shows at the beginning of this chunk.
+uint64_t clockMsOf(Worker& worker, uint16_t node) {
+  const uint64_t ownMs = worker.store().chunkMs();
+  return ownMs + (ownMs - worker.copies().peers.inOwnTime(ownMs, node));
+}
+
 // A replica may have an older value than the one that WATCH has seen, and EXEC would not notice.
 void requireLeaderIfWatching(RedisState& conversation) {
   if (!conversation.client.watched.empty()) conversation.pipeline.requireLeader();
@@ -84,6 +90,7 @@ size_t RedisRequests::run(std::string_view bytes) {
     conversation.replies.append(connection.outbox.view());
     connection.outbox.clear(0);
   }
+  if (connection.isFinished()) conversation.pipeline.noteClosed(chunk_.nowMs);
   size_t used = 0;
   while (advance(conversation)) {
     if (conversation.client.isClosing && conversation.isIdle()) {
@@ -208,7 +215,8 @@ size_t RedisRequests::take(RedisState& conversation, std::string_view bytes) {
     if (next.kind != Kind::COMMAND) break;
     commands_[count++].end = at + next.bytes;
   }
-  size_t done = operations > 0 && conversation.isIdle() ? runLeading(operations, client.version) : 0;
+  const bool mayBypass = conversation.isIdle() && !conversation.pipeline.isGivenUp();
+  size_t done = operations > 0 && mayBypass ? runLeading(operations, client.version) : 0;
   for (; done < count && conversation.accepts() && chunk_.hasRoom(); done++) {
     chunk_.budget.spendRequest(commands_[done].end - (done == 0 ? 0 : commands_[done - 1].end));
     if (done < operations) planOperation(conversation, done);
@@ -369,8 +377,10 @@ redis::Carrier::Sent RedisRequests::publish(uint64_t ticket, std::string_view co
 redis::Carrier::Sent RedisRequests::carry(redis::Batch* batch, std::string* outcomes) {
   const int32_t client = chunk_.connection->number;
   const uint8_t level = node_.settings.level;
-  if (batch->node != parts_.routes.self())
+  if (batch->node != parts_.routes.self()) {
+    if (batch->writes > 0) batch->sentAt = {parts_.routes.epoch(), clockMsOf(worker_, batch->node) << 16, 0};
     return parts_.forwarder.sendTasks(client, *batch, level, chunk_.nowMs) ? Sent::UNDER_WAY : Sent::NO;
+  }
   std::string* const tasks = &batch->bytes;
   const redis::TaskRunner::Batch own{*tasks, level, {client, batch->ticket}, chunk_.connection->longTasks, tasks};
   return parts_.runner.run(own, outcomes) ? Sent::DONE : Sent::UNDER_WAY;
@@ -396,7 +406,9 @@ void RedisRequests::hearFetch(int32_t number, uint64_t ticket, std::string_view 
 bool RedisRequests::recall(int32_t number, uint64_t ticket) {
   Connection* connection = parts_.connections.find(number);
   const bool hasReplicas = worker_.view().header->rf.load(std::memory_order_relaxed) > 1;
-  return connection != nullptr && hasReplicas && connection->redis->pipeline.recall(ticket);
+  if (connection == nullptr) return false;
+  parts_.connections.resume(*connection);
+  return connection->redis->pipeline.recall(ticket) && hasReplicas;
 }
 
 void RedisRequests::endLogin(Connection& connection, std::string_view refusal, std::shared_ptr<const Rights> rights) {

@@ -12,6 +12,8 @@ const POP = /\*2\r\n\$7\r\nZPOPMIN\r\n(\$\d+\r\n\S+\r\n)/g;
 /** The limiter's reply to its seventh hit. */
 const SEVENTH_HIT = /\*2\r\n:7\r\n:\d{7}\r\n/g;
 const IN_DOUBT = /-[^\r]*may have been applied[^\r]*/g;
+/** The guard of a repeat, with the length and the bytes of its version. */
+const GUARD = /(\.unless-newer.{4}).{12}/gs;
 /** The extras of the answer to a compared GET: version, time to live and epoch. */
 const COMPARED_BYTES = META_BYTES + 4;
 const WATCH_ENDED = responseFrame({ status: Status.OK, id: 0, extras: Buffer.alloc(8, 0xff) });
@@ -37,6 +39,9 @@ export class EntryBugs {
     if (socket.kind === 'forwarding' && mutations.has('entryRepeats')) {
       this.#unanswered.set(socket, [...(this.#unanswered.get(socket) ?? []), bytes]);
     }
+    if (socket.kind === 'forwarding' && mutations.has('repeatUnguarded'))
+      return replaced(bytes, GUARD, `$1${'\x7f'.repeat(12)}`);
+    if (socket.kind === 'forwarding' && mutations.has('repeatRefused')) return replaced(bytes, /\.unless/g, '.absent');
     if (socket.kind === 'henge' && mutations.has('copiesUncompared')) blankCompared(bytes, 0, VERSION_BYTES);
     if (socket.kind === 'henge' && mutations.has('copiesUnread')) blankCompared(bytes, META_BYTES, COMPARED_BYTES);
     if (socket.kind === 'redis' && mutations.has('redisDoubtDenied'))

@@ -415,6 +415,7 @@ export class SimWorker {
   #lost(connection: number): void {
     const socket = this.#sockets.get(connection);
     if (socket === undefined) return;
+    if (socket.kind === 'redis' && this.#mutations.has('closeUnnoticed')) return;
     this.#sockets.delete(connection);
     this.#enter();
     const mustForget = socket.linkedNumber !== 0 && this.#mutations.has('forgetInFlight');
