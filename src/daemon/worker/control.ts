@@ -93,7 +93,7 @@ export class Control {
   constructor(
     private readonly boot: WorkerBoot,
     private readonly arena: NativeArena,
-    private readonly native: Pick<NativeWorker, 'slotSets' | 'countItems' | 'tls' | 'address'>,
+    private readonly native: Pick<NativeWorker, 'slotSets' | 'countItems' | 'bytesIn' | 'collect' | 'tls' | 'address'>,
     private readonly core: Pick<WorkerCore, 'clocks' | 'topology' | 'unreachable'>,
     /** Undefined: clients need no user. */
     private readonly users?: Authenticator,
