@@ -33,6 +33,7 @@ import { refusalWarning } from './refused-commands.js';
 import type { RegionWarning } from './region-warnings.js';
 import type { Holdings, PeerFigures } from './reports.js';
 import { type Measured, measuredOf, type SlownessFinding, slownessFindings } from './slowness.js';
+import { type ValueLimitStats, valueLimitFindings } from './value-limits.js';
 
 /** A node that has just started may not have been dialled again yet, or been taken back by the coordinator. */
 const DIALLED_WITHIN_MS = 5_000;
@@ -57,7 +58,7 @@ export interface AssessedTopology extends RedundancySource {
 }
 
 /** The parts of a node's STATS that count here. */
-export interface MemberStats extends Partial<Holdings>, Partial<PeerFigures>, ShareStats {
+export interface MemberStats extends Partial<Holdings>, Partial<PeerFigures>, ShareStats, ValueLimitStats {
   readonly isCoordinator?: boolean;
   readonly epoch?: number;
   readonly uptimeMs?: number;
@@ -99,6 +100,7 @@ export interface ClusterFinding {
     | 'redis-refused'
     | 'quotas-ignored'
     | 'users-differ'
+    | 'value-limits-differ'
     | SlownessFinding['code']
     | ShareFinding['code']
     | RegionWarning['code'];
@@ -173,6 +175,7 @@ export function assess(
     ...refusalFindings(nodes),
     ...quotaFindings(nodes),
     ...usersFindings(nodes),
+    ...valueLimitFindings(nodes),
     ...ofRegions.map(({ code, text, remedy }): ClusterFinding => ({ level: 'warning', code, nodes: [], text, remedy })),
   ].sort((a, b) => Number(b.level === 'problem') - Number(a.level === 'problem'));
   const members = nodes.map((node) => ({

@@ -270,6 +270,8 @@ export class Control {
       workers: config.workers,
       uptimeMs: Math.round(monotonicMs() - startedAtMs),
       rebalanceBytesPerSecond: config.rebalanceRate,
+      isValueLimitRaised: storedBytesMaxOf(config) > config.maxValue,
+      storedValueBytesMax: storedBytesMaxOf(config),
       reasons: this.health.reasons.map(({ text }) => text),
       warnings: this.health.warnings.map(({ text }) => text),
       usersFingerprint: this.health.usersFingerprint,

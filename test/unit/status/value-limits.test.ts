@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest';
+import { type ValueLimitStats, valueLimitFindings } from '../../../src/status/value-limits.js';
+
+const GIVEN = { storedValueBytesMax: 4 * 2 ** 20 };
+const RAISED = { ...GIVEN, isValueLimitRaised: true };
+const findingsOf = (...all: (ValueLimitStats | undefined)[]) =>
+  valueLimitFindings(all.map((stats, at) => ({ name: `n${at}`, stats })));
+
+test('members with a lower limit are named, with the flag', () => {
+  expect(findingsOf(RAISED, { storedValueBytesMax: 2 ** 20 }, {}, GIVEN)).toMatchObject([
+    { nodes: ['n1', 'n2'], remedy: expect.stringContaining('--max-value') },
+  ]);
+});
+
+test('silent members, and older ones where the flag is given, are not', () => {
+  expect([findingsOf(RAISED, GIVEN, undefined), findingsOf(GIVEN, {}), findingsOf({}, {})]).toEqual([[], [], []]);
+});
