@@ -38,11 +38,12 @@ static napi_value makeValue(napi_env env, const ConnectionCounts& counts) {
   return makeRecord(env,
                     "open, clients, watchers, accepted, refused, timedOut, unsentBytes, redisClients, forwarders, "
                     "redisCommands, forwarded, forwardsInDoubt, subscribers, sinks, published, delivered, messageGaps, "
-                    "tooFewCopies, redisDegradedReads",
+                    "tooFewCopies, redisDegradedReads, redisWritesRepeated, redisWritesUncertain, redisWritesDropped",
                     counts.open, counts.clients, counts.watchers, counts.accepted, counts.refused, counts.timedOut,
                     counts.unsentBytes, counts.redisClients, counts.forwarders, counts.redisCommands, counts.forwarded,
                     counts.forwardsInDoubt, counts.subscribers, counts.sinks, counts.published, counts.delivered,
-                    counts.messageGaps, counts.tooFewCopies, counts.redisDegradedReads);
+                    counts.messageGaps, counts.tooFewCopies, counts.redisDegradedReads, counts.redisWrites.repeated,
+                    counts.redisWrites.uncertain, counts.redisWrites.dropped);
 }
 
 static napi_value makeValue(napi_env env, const FailedHandshakes& failed) {

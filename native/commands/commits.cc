@@ -4,6 +4,7 @@
 #include <cassert>
 
 #include "../store/protection.h"
+#include "../store/usage/repeat_notes.h"
 
 namespace henge {
 
@@ -192,6 +193,8 @@ void Commits::draft(const Entry& entry, Change* change) {
 
 void Commits::publish(Index* index, Change* change) {
   const Operation& operation = change->operation;
+  if (!change->firstTry.isZero())
+    RepeatNotes::in(store_.side()).note(operation.hash, change->draft.version, change->firstTry);
   change->written.value = operation.value;
   noteWrite(store_, links_, operation, change->draft, change->before, &change->written);
   Entry entry = index->find(operation.hash, operation.slot, operation.key);

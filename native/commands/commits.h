@@ -43,6 +43,7 @@ struct Change {
   bool isWatched = false;  // an absent key must not even have been written and deleted in between
   bool isDecisive = false;  // what was read of the key decides what a writing command does
   bool dependsOnReads = false;  // the write rests on what was read, of this key or another one; otherwise it is blind
+  Version firstTry;  // of a repeat (redis/repeats.h); otherwise zero
   // Filled by the commit.
   Written written;
   Version before;

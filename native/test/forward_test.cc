@@ -185,7 +185,7 @@ TEST("a lost shared batch leaves its writes in doubt, and repeats the reads that
   mesh.redial();
   mesh.pass(200);
   const Texts replies = client.replies();
-  CHECK(replies.size() == 5 && replies[0] == "(nil)" && beginsWith(replies[1], "-ERR No node") && replies[4] == "1");
+  CHECK(replies.size() == 5 && replies[0] == "(nil)" && contains(replies[1], "has no result") && replies[4] == "1");
   CHECK(contains(replies[2], "may have been applied") && contains(replies[3], "may have been applied"));
   CHECK(mesh.writes() == 2 && mesh.host(1).engine.counts().forwardsInDoubt == 2);
 }
@@ -358,6 +358,46 @@ TEST("a repeat undoes no later write, not even of the same millisecond, and stil
   }
 }
 
+TEST("of two repeats the one that was first tried later wins, unless the key was written after both") {
+  for (const auto& [older, newer, last, read, value] : {std::tuple{"SET k a", "DEL k", "PING", "GET k", "(nil)"},
+                                                        {"SET k a", "SET k b", "PING", "GET k", "b"},
+                                                        {"DEL k", "SET k b", "PING", "GET k", "b"},
+                                                        {"HSET h a 1", "HDEL h b", "PING", "HGET h b", "(nil)"},
+                                                        {"SET k a", "DEL k", "SET k c", "GET k", "c"},
+                                                        {"DEL k", "SET k b", "DEL k", "GET k", "(nil)"}}) {
+    Losing mesh("SET k old; HSET h b 1", older, false);
+    mesh.pass(10);
+    RedisClient second(mesh);
+    second.ask(newer);
+    mesh.pass(10);
+    mesh.other(last);
+    mesh.failOver();
+    CHECK_TEXT(mesh.other(read), value);
+    CHECK(contains(second.heard(), "ERR") == !contains(last, "PING"));
+  }
+}
+
+TEST("reads before a lost delete are repeated with it, and never show its first try") {
+  for (const auto& [lost, replies] : {std::pair{"GET k; DEL k", "v; :1"},
+                                      {"MULTI; GET k; DEL k; EXEC", "[v,:1]"},
+                                      {"MULTI; EXISTS k; STRLEN k; UNLINK k; EXEC", "[:1,:1,:1]"}}) {
+    for (const bool hasRun : {false, true}) {
+      Losing mesh("SET k v", lost, hasRun);
+      CHECK(contains(mesh.failOver(), hasRun ? "the read has no result" : replies));
+      CHECK_TEXT(mesh.other("GET k"), "(nil)");
+      CHECK(mesh.host(1).engine.counts().redisWrites.repeated == 1);
+    }
+  }
+  CHECK_TEXT(Losing("HSET h f 1", "HGETALL h; DEL h", false).failOver(), "[f,1]; :1");
+}
+
+TEST("a lost read is repeated unless a write behind it may have changed its key") {
+  Losing mesh("MSET k 1 {k}2 old", "GET {k}2; GET {k}3; GET k; INCR k", true);
+  mesh.other("SET {k}2 new");
+  CHECK(contains(mesh.failOver(), "new; (nil); -ERR The connection to the key's leader was lost; the read"));
+  CHECK(mesh.host(1).engine.counts().redisWrites.uncertain == 1);
+}
+
 TEST("a lost write that counts, has a condition or returns a value is not repeated") {
   for (const char* lost : {"INCR k", "APPEND k 1", "SET k 2 XX", "SET k 2 GET", "MULTI; DEL k; INCRBY k 5; EXEC"}) {
     Losing mesh("SET k 1", lost, false);
@@ -429,6 +469,7 @@ TEST("a client that pipes commands in and closes loses only those of a failed le
   mesh.pass(200);
   const std::string mget = joined({"MGET ", mesh.key(0), " ", mesh.key(1), " ", mesh.key(2)});
   CHECK_TEXT(RedisClient(mesh).ask(mget), "[300,(nil),300]");
+  CHECK(mesh.host(1).engine.counts().redisWrites.dropped == 300);
 }
 
 // ---- graceful stops ----

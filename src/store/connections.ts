@@ -62,6 +62,9 @@ export interface ConnectionCounts {
   readonly redisCommands: number;
   /** Reads of Redis clients that replicas answered, once for each slot of a command. */
   readonly redisDegradedReads: number;
+  readonly redisWritesRepeated: number;
+  readonly redisWritesUncertain: number;
+  readonly redisWritesDropped: number;
   /** Requests, and batches of Redis commands, that were sent to other nodes; and those whose end is not known. */
   readonly forwarded: number;
   readonly forwardsInDoubt: number;

@@ -245,6 +245,7 @@ bool Pipeline::dispatch(Carrier& carrier, uint64_t first, std::vector<OpenBatch>
 
 bool Pipeline::mayDegrade(Errand& errand) {
   const Task& task = errand.task;
+  if (errand.lostAt != 0) return false;
   if (task.isWrite || task.node != 0 || places_[errand.place - firstPlace_].needsLeader) return false;
   if (errand.source == Errand::Source::UNKNOWN) {
     errand.source = isPlainRead(task.commands) ? Errand::Source::ANY_COPY : Errand::Source::LEADER;
@@ -355,6 +356,7 @@ uint64_t Pipeline::hearSlot(uint64_t first, Status* status, std::string_view* ou
   if (*status == Status::MOVED) errandAt(first).source = Errand::Source::LEADER;
   const size_t bytesBefore = outcomes->size();
   const bool hasProgress = bytesBefore > 0 && !isPassing(static_cast<Status>(outcomes->front()));
+  bool areReadsJudged = false;
   for (uint64_t number = first; number != next;) {
     Errand& errand = errandAt(number);
     errand.state = Errand::State::WAITING;
@@ -369,7 +371,9 @@ uint64_t Pipeline::hearSlot(uint64_t first, Status* status, std::string_view* ou
       else *status = Status::IN_DOUBT;
       if (isPassing(its)) *outcomes = {};
     }
-    if (*status == Status::IN_DOUBT && number <= lastWrite) lose(errand, nowMs);
+    const bool isLost = *status == Status::IN_DOUBT && number <= lastWrite;
+    if (isLost && !std::exchange(areReadsJudged, true)) judgeReads(number, lastWrite);
+    if (isLost) lose(errand, nowMs);
     else if (*status != Status::OK) repeat(errand, nowMs);
     number = errand.nextInBatch;
   }
@@ -385,6 +389,7 @@ void Pipeline::takeOutcome(Errand& errand, Status status, std::string results, u
   takeMessages(&results);
   if (status == Status::OK) return end(errand, true, std::move(results));
   if (status == Status::REFUSED && deleteInstead(errand, firstOf(results).bytes)) return;
+  if (status == Status::NOT_ENOUGH_REPLICAS) counts_.uncertain++;
   std::string result;
   if (status == Status::EXISTS) Results(&result).nilArray();
   else if (status == Status::NOT_ENOUGH_REPLICAS) Results(&result).error(UNCONFIRMED);

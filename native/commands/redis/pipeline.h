@@ -26,6 +26,7 @@
 
 #include "../window.h"
 #include "call.h"
+#include "repeats.h"
 
 namespace henge::redis {
 
@@ -47,6 +48,13 @@ class Carrier {
   ~Carrier() = default;
 };
 
+// A worker's writing tasks that met a failure, by their end.
+struct WriteCounts {
+  uint64_t repeated = 0;
+  uint64_t uncertain = 0;
+  uint64_t dropped = 0;
+};
+
 class Pipeline {
  public:
   static constexpr size_t COMMANDS_MAX = 256;
@@ -65,7 +73,7 @@ class Pipeline {
   static constexpr size_t TRACE_BYTES_MAX = 192;
 
   // `budget` is that of whichever turn is running.
-  Pipeline(Routes& routes, Budget& budget) : routes_(routes), budget_(budget) {}
+  Pipeline(Routes& routes, Budget& budget, WriteCounts& counts) : routes_(routes), budget_(budget), counts_(counts) {}
 
   bool isEmpty() const { return places_.empty(); }
   bool accepts() const { return places_.size() < COMMANDS_MAX && bytes() < Window::BYTES_MAX && !hasBarrier_; }
@@ -106,6 +114,8 @@ class Pipeline {
   bool isStranded() const { return stranded_ > 0; }
   // The client has closed its side of the connection, or all of it.
   void noteClosed(uint64_t nowMs);
+  // Counts the writes that end with the connection.
+  void countUnfinished();
   // None of its further writes may run.
   bool isGivenUp() const { return presence_ == Presence::GIVEN_UP; }
   // Takes the answer to a PUBLISH.
@@ -139,9 +149,10 @@ class Pipeline {
     bool wasAnswered = false;  // a batch that had it
     bool wasRecalled = false;
     bool isStranded = false;  // it has met a failed leader
+    Trust trust = Trust::ALWAYS;
     uint64_t nextInBatch = 0;
     uint16_t sentTo = 0;
-    uint16_t lostAt = 0;  // the node that may have run this write; 0: there is none
+    uint16_t lostAt = 0;  // the node that may have run this task; 0: there is none
     uint8_t refusals = 0;
     uint64_t dueMs = 0;
     uint64_t deadlineMs = 0;  // 0: it was not tried yet
@@ -178,6 +189,7 @@ class Pipeline {
   void end(Errand& errand, bool hasRun, std::string results);
   void strand(Errand& errand);
   void giveUp(Errand& errand);
+  void judgeReads(uint64_t first, uint64_t lastWrite);
   void lose(Errand& errand, uint64_t nowMs);
   bool sendRepeat(Carrier& carrier, uint64_t first, uint16_t leader, uint64_t nowMs);
   void hearRepeat(uint64_t first, protocol::Status status, std::string_view outcome, uint64_t nowMs);
@@ -185,6 +197,7 @@ class Pipeline {
 
   Routes& routes_;
   Budget& budget_;
+  WriteCounts& counts_;
   std::deque<Place> places_;
   uint64_t firstPlace_ = 0;  // the number of the front one
   uint64_t firstOpen_ = 0;   // at most firstOpen()

@@ -33,18 +33,36 @@ void Pipeline::strand(Errand& errand) {
   if (!std::exchange(errand.isStranded, true)) stranded_++;
 }
 
-void Pipeline::giveUp(Errand& errand) { end(errand, false, errorOf(errand.lostAt != 0 ? LOST : Error::NO_LEADER)); }
+void Pipeline::giveUp(Errand& errand) {
+  if (changesKeys(errand.task)) (errand.lostAt != 0 ? counts_.uncertain : counts_.dropped)++;
+  end(errand, false, errorOf(errand.lostAt == 0 ? Error::NO_LEADER : errand.task.isWrite ? LOST : READ_LOST));
+}
 
-// Takes the loss of a write, or of a read before one. That read is not repeated, since it might see the write.
+void Pipeline::countUnfinished() {
+  for (const Errand& errand : errands_) {
+    if (errand.state == Errand::State::DONE || !changesKeys(errand.task)) continue;
+    (errand.lostAt != 0 || errand.state == Errand::State::SENT ? counts_.uncertain : counts_.dropped)++;
+  }
+}
+
+void Pipeline::judgeReads(uint64_t first, uint64_t lastWrite) {
+  std::vector<Errand*> lost{&errandAt(first)};
+  while (lost.back() != &errandAt(lastWrite)) lost.push_back(&errandAt(lost.back()->nextInBatch));
+  LaterWrites later;
+  for (; !lost.empty(); lost.pop_back()) lost.back()->trust = later.add(lost.back()->task.commands);
+}
+
+// Takes the loss of a write, or of a read before one.
 void Pipeline::lose(Errand& errand, uint64_t nowMs) {
   if (presence_ == Presence::CLOSED) presence_ = Presence::GIVEN_UP;
-  if (errand.task.isWrite) errand.lostAt = errand.sentTo;
-  if (!errand.task.isWrite || !sizeOfRepeat(errand.task.commands)) return giveUp(errand);
+  errand.lostAt = errand.sentTo;
+  const bool isUseless = !errand.task.isWrite && errand.trust == Trust::NEVER;
+  if (isUseless || !keysOfRepeat(errand.task.commands)) return giveUp(errand);
   errand.deadlineMs = nowMs + routes_.failoverMs();
   strand(errand);
 }
 
-// Sends the lost writes of a slot, which are its first tasks, as one task. Returns as send() does.
+// Sends the lost tasks of a slot, which are its first ones, as one task. Returns as send() does.
 bool Pipeline::sendRepeat(Carrier& carrier, uint64_t first, uint16_t leader, uint64_t nowMs) {
   const Errand& head = errandAt(first);
   OpenBatch batch{{leader}};
@@ -53,7 +71,7 @@ bool Pipeline::sendRepeat(Carrier& carrier, uint64_t first, uint16_t leader, uin
   for (uint64_t number = first; number < firstErrand_ + errands_.size(); number++) {
     Errand& errand = errandAt(number);
     if (errand.lostAt == 0 || errand.state == Errand::State::DONE || errand.task.slot != head.task.slot) continue;
-    keys += sizeOfRepeat(errand.task.commands).value_or(TaskSize()).keys;
+    keys += keysOfRepeat(errand.task.commands).value_or(0);
     if (number != first && keys > Commits::KEYS_MAX) break;
     commands += errand.task.commands;
     enlist(&batch, errand, number);
@@ -84,17 +102,22 @@ void Pipeline::hearRepeat(uint64_t first, Status status, std::string_view outcom
   }
   if (!isAnswered || status == Status::MOVED) routes_.turn(head.task.slot, head.sentTo);
   // A node that still leads may yet run the lost try, after later writes. So the client cannot be told that it is over.
-  const bool isCertain = status == Status::OK && head.sentTo != head.lostAt && isRepeatComplete(results);
+  const bool isOver = head.sentTo != head.lostAt;
+  const bool isComplete = status == Status::OK && isRepeatComplete(results);
+  // Reads may be the cause of a refusal, as by their size. The writes then go on without them.
+  bool shedsReads = false;
+  for (uint64_t number = first; status == Status::REFUSED && number != 0; number = errandAt(number).nextInBatch)
+    shedsReads = shedsReads || !errandAt(number).task.isWrite;
   for (uint64_t number = first; number != 0; number = errandAt(number).nextInBatch) {
     Errand& errand = errandAt(number);
     errand.state = Errand::State::WAITING;
     if (status == Status::IN_DOUBT) errand.lostAt = errand.sentTo;
-    if (!isAnswered || isPassing(status)) {
+    const Task& task = errand.task;
+    std::string own = isComplete ? takeRepeatedResults(task.commands, errand.trust, &results) : std::string();
+    if (!isAnswered || isPassing(status) || (shedsReads && task.isWrite)) {
       repeat(errand, nowMs);
-    } else if (isCertain) {
-      std::string own;
-      const size_t commands = sizeOfRepeat(errand.task.commands).value_or(TaskSize()).commands;
-      for (size_t i = 0; i < commands; i++) own += redis::takeResult(&results);
+    } else if (isComplete && (isOver || !task.isWrite)) {
+      if (task.isWrite) counts_.repeated++;
       end(errand, true, std::move(own));
     } else {
       giveUp(errand);

@@ -12,7 +12,22 @@ constexpr std::string_view REPEATABLE[] = {
     "del",  "unlink", "setex",   "psetex", "mset",    "hset",     "hmset",     "zremrangebyscore",
     "hdel", "zrem",   "persist", "expire", "pexpire", "expireat", "pexpireat", "zremrangebylex"};
 
+// A positive number or length in their result shows that the key exists.
+constexpr std::string_view COUNTING[] = {"hgetall", "hkeys", "hvals",  "hlen", "hexists",
+                                         "strlen",  "zcard", "zrange", "ttl",  "pttl"};
+
+bool namesItsKeys(const Command& command) {
+  return command.run != nullptr && command.keys.first != 0 && !command.isForNodes();
+}
+
+bool hasFound(const Command& read, const Words& words, const Part& result) {
+  if (read.name == "get" || read.name == "hget") return result.kind != Part::Kind::NIL;
+  if (read.name == "exists") return static_cast<size_t>(result.number) == words.size() - 1;
+  return result.number > 0 && std::find(std::begin(COUNTING), std::end(COUNTING), read.name) != std::end(COUNTING);
+}
+
 bool isRepeatable(const Command& command, const Words& words) {
+  if (!command.isWrite()) return namesItsKeys(command);
   if (command.name == "delex") return command.isBlind(words);
   const auto isGet = [](std::string_view word) { return isWord(word, "get"); };
   if (command.name == "set") return command.isBlind(words) && std::none_of(words.begin() + 3, words.end(), isGet);
@@ -21,14 +36,48 @@ bool isRepeatable(const Command& command, const Words& words) {
 
 }  // namespace
 
-std::optional<TaskSize> sizeOfRepeat(std::string_view commands) {
-  TaskSize size;
-  for (Words words; takeWords(&commands, &words); size.commands++) {
+Trust LaterWrites::add(std::string_view commands) {
+  std::vector<Words> all;
+  for (Words words; takeWords(&commands, &words);) all.push_back(words);
+  Trust trust = Trust::ALWAYS;
+  for (auto words = all.rbegin(); words != all.rend(); ++words) {
+    const Command* command = findCommand(words->front());
+    if (command == nullptr || !namesItsKeys(*command)) {
+      hasUnknownKeys_ = hasUnknownKeys_ || command == nullptr || command->isWrite();
+      continue;
+    }
+    const bool isDelete = command->name == "del" || command->name == "unlink";
+    const size_t end = std::min(command->keysEnd(words->size()), words->size());
+    for (size_t at = command->keys.first; at < end; at += command->keys.step) {
+      Trust& ofKey = keys_[(*words)[at]];
+      if (command->isWrite()) ofKey = std::max(ofKey, isDelete ? Trust::IF_FOUND : Trust::NEVER);
+      else trust = hasUnknownKeys_ ? Trust::NEVER : std::max(trust, ofKey);
+    }
+  }
+  return trust;
+}
+
+std::string takeRepeatedResults(std::string_view commands, Trust trust, std::string_view* results) {
+  std::string own;
+  for (Words words; takeWords(&commands, &words);) {
+    const Command& command = *findCommand(words[0]);
+    const std::string_view result = takeResult(results);
+    const bool isRight = command.isWrite() || trust == Trust::ALWAYS ||
+                         (trust == Trust::IF_FOUND && hasFound(command, words, firstOf(result)));
+    if (isRight) own += result;
+    else Results(&own).error(READ_LOST);
+  }
+  return own;
+}
+
+std::optional<size_t> keysOfRepeat(std::string_view commands) {
+  size_t keys = 0;
+  for (Words words; takeWords(&commands, &words);) {
     const Command* command = findCommand(words[0]);
     if (command == nullptr || !isRepeatable(*command, words)) return std::nullopt;
-    size.keys += (command->keysEnd(words.size()) - 1) / command->keys.step;
+    keys += (command->keysEnd(words.size()) - 1) / command->keys.step;
   }
-  return size;
+  return keys;
 }
 
 void appendGuard(std::string* commands, const Version& firstTry) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "../../store/machine_time.h"
+#include "../../store/usage/repeat_notes.h"
 #include "refusal_reasons.h"
 #include "sorted_set_value.h"
 #include "words.h"
@@ -67,6 +68,7 @@ Transaction::Key& Transaction::read(std::string_view name, bool wantsValue) {
   Key& key = find(name);
   if (status_ == Status::OK && !(wantsValue ? key.isLoaded : key.isKnown)) fetch(&key, wantsValue);
   if (reading_ == Reading::READ && status_ == Status::OK) (key.held.exists() ? key.hits : key.misses)++;
+  if (reading_ == Reading::FOR_WRITE) key.isReadForWrite = true;
   if (!key.isOverwritten) (reads_.isReporting ? reads_.hasReported : reads_.hasDecided) = true;
   return key;
 }
@@ -184,10 +186,12 @@ void Transaction::remove(std::string_view name) {
 bool Transaction::spareNewer(const Version& firstTry) {
   return each(keys_.size(), [&](size_t i) {
     Key& key = keys_[i];
+    if (key.operation.opcode == Opcode::NOOP && !key.isReadForWrite) return true;
     ItemCopy stored;
     budget_.spendKey(key.operation.key.size());
     status_ = worker_.commits().read(key.operation, 0, &stored, false);
-    if (wouldUndo(key, stored, firstTry)) {
+    const Version madeAt = RepeatNotes::in(worker_.store().side()).madeAt(key.operation.hash, stored.seen.version);
+    if (wouldUndo(key, stored.seen.exists, madeAt, firstTry)) {
       key.operation.opcode = Opcode::NOOP;
       key.seen.reset();
       key.isDecisive = false;
@@ -195,20 +199,23 @@ bool Transaction::spareNewer(const Version& firstTry) {
       return true;
     }
     if (!key.seen) key.seen = stored.seen;
-    if (key.held.exists()) key.isWatched = key.isDecisive = true;
+    // A delete may replace the tombstone of a later one, and then stands for both.
+    key.firstTry = {std::max(firstTry.epoch, madeAt.epoch), std::max(firstTry.time, madeAt.time), 0};
+    key.isWatched = true;
+    if (key.held.exists()) key.isDecisive = true;
     return true;
   });
 }
 
 // A write in the millisecond of the first try counts as later. A delete has no further margin, which would keep old
 // values.
-bool Transaction::wouldUndo(const Key& key, const ItemCopy& stored, const Version& firstTry) const {
+bool Transaction::wouldUndo(const Key& key, bool isStored, const Version& madeAt, const Version& firstTry) const {
   const uint64_t margin = key.held.exists() ? CLOCK_ERROR : 0;
   const auto isLater = [&](const Version& version) {
     return version.epoch > firstTry.epoch || version.time + margin >= firstTry.time;
   };
-  if (stored.seen.exists) return isLater(stored.seen.version);
-  return key.held.exists() && (isLater(stored.seen.version) || isLater(worker_.store().clears().newest()));
+  if (isStored) return isLater(madeAt);
+  return key.held.exists() && (isLater(madeAt) || isLater(worker_.store().clears().newest()));
 }
 
 void Transaction::publish(std::string_view command) {
@@ -272,6 +279,7 @@ std::vector<Change> Transaction::changes() {
     change.expiresAt = key.held.expiresAt;
     change.isProtected = key.held.isProtected;
     change.expected = key.seen;
+    change.firstTry = key.firstTry;
     change.isWatched = key.isWatched;
     change.dependsOnReads = !key.isOverwritten;
     change.isDecisive = requiresVotes_ && key.isDecisive;

@@ -148,6 +148,8 @@ class Transaction {
     Operation operation;  // its opcode is the change so far
     Held held;
     std::optional<Seen> seen;
+    Version firstTry;  // as in Change
+    bool isReadForWrite = false;
     bool isKnown = false;   // `held` is valid, but for its bytes
     bool isLoaded = false;  // with its bytes
     bool isWatched = false;
@@ -174,7 +176,7 @@ class Transaction {
   Key& find(std::string_view key);
   Key& read(std::string_view key, bool wantsValue);
   void noteChange(Key* key, protocol::Opcode opcode) const;
-  bool wouldUndo(const Key& key, const ItemCopy& stored, const Version& firstTry) const;
+  bool wouldUndo(const Key& key, bool isStored, const Version& madeAt, const Version& firstTry) const;
   void fetch(Key* key, bool wantsValue);
   protocol::Status copyFetched(std::string_view key, size_t bytesMax, ItemCopy* copy) const;
 

@@ -14,7 +14,7 @@ namespace henge {
 class RedisChannelJob;
 
 struct RedisState {
-  RedisState(Routes& routes, Budget& budget) : pipeline(routes, budget) {}
+  RedisState(Routes& routes, Budget& budget, redis::WriteCounts& counts) : pipeline(routes, budget, counts) {}
 
   // Every command so far has been answered.
   bool isIdle() const { return pipeline.isEmpty() && !hasReplies() && pushes.isEmpty() && !client.login; }

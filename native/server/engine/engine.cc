@@ -127,6 +127,7 @@ void Engine::lost(int32_t number) {
 }
 
 void Engine::forget(Connection& connection) {
+  if (connection.redis) connection.redis->pipeline.countUnfinished();
   connection.assertInvariants();
   news_.ended.push_back({connection.number, connection.node, connection.isLink()});
   counts_.open--;

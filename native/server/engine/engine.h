@@ -66,6 +66,7 @@ struct ConnectionCounts {
   uint64_t messageGaps = 0;
   uint64_t redisCommands = 0;
   uint64_t redisDegradedReads = 0;
+  redis::WriteCounts redisWrites;
   uint64_t forwarded = 0;     // requests and tasks sent to other nodes
   uint64_t forwardsInDoubt = 0;
   uint64_t tooFewCopies = 0;  // requests whose level could not be met

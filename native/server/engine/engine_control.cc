@@ -157,6 +157,7 @@ ConnectionCounts Engine::counts() const {
   counts.redisClients = session_.redis().node().clients;
   counts.redisCommands = session_.redis().node().commands;
   counts.redisDegradedReads = session_.redis().degradedReads();
+  counts.redisWrites = session_.redis().writeCounts();
   counts.forwarded = session_.forwarder().sent();
   counts.forwardsInDoubt = session_.forwarder().inDoubt();
   counts.tooFewCopies = worker_.admission().tooFewCopies();

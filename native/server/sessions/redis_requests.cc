@@ -75,7 +75,7 @@ bool RedisRequests::enableScripts(uint32_t limitMs) {
 
 void RedisRequests::open(Connection& connection) {
   connection.state = Connection::State::OPEN;
-  connection.redis = std::make_unique<RedisState>(parts_.routes, chunk_.budget);
+  connection.redis = std::make_unique<RedisState>(parts_.routes, chunk_.budget, writeCounts_);
   connection.redis->client.id = ++node_.opened * PLACES_MAX + worker_.store().place();
   connection.redis->client.isAuthenticated = !node_.settings.needsUser;
 }

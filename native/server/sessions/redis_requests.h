@@ -57,6 +57,7 @@ class RedisRequests final : private redis::Carrier {
   // These two are as in Forwarder::Redis.
   void hearFetch(int32_t connection, uint64_t ticket, std::string_view frame);
   bool recall(int32_t connection, uint64_t ticket);
+  const redis::WriteCounts& writeCounts() const { return writeCounts_; }
   uint64_t degradedReads() const { return parts_.runner.degradedReads(); }
   // Takes JavaScript's answer to a login. An empty `refusal`: the password is right.
   void endLogin(Connection& connection, std::string_view refusal, std::shared_ptr<const Rights> rights);
@@ -98,6 +99,7 @@ class RedisRequests final : private redis::Carrier {
   const Parts parts_;
   Chunk& chunk_;
   Worker& worker_;
+  redis::WriteCounts writeCounts_;
   DegradedReads degraded_{chunk_, parts_.executor, parts_.routes, parts_.runner, parts_.forwarder};
   RedisChannels channels_;
   redis::Node node_;

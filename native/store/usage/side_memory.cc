@@ -9,13 +9,15 @@
 #include <cstdio>
 
 #include "../forgotten_keys.h"
+#include "repeat_notes.h"
 
 namespace henge {
 
 namespace {
 
 constexpr uint64_t MIB = 1024 * 1024;
-constexpr size_t TABLES_AT = sizeof(SideHeader) + PLACES_MAX * sizeof(Notebook);
+constexpr size_t TABLES_AT = sizeof(SideHeader) + PLACES_MAX * sizeof(Notebook) + sizeof(RepeatNotes);
+static_assert(TABLES_AT % alignof(RemovalSet) == 0);
 
 uint32_t setsIn(uint64_t bytes) { return static_cast<uint32_t>(std::max<uint64_t>(1, bytes / sizeof(RemovalSet))); }
 

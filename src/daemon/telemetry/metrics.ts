@@ -309,6 +309,21 @@ const METRICS: readonly MetricRow[] = [
     'Reads of Redis clients that replicas answered because the leader had failed, once for each slot of a command',
     'redisDegradedReads',
   ],
+  [
+    'henge_redis_writes_repeated_total',
+    'Writes of Redis clients that were lost with their leader, and succeeded at the next one',
+    'redisWritesRepeated',
+  ],
+  [
+    'henge_redis_writes_uncertain_total',
+    'Writes of Redis clients that ended unconfirmed, and may have been applied',
+    'redisWritesUncertain',
+  ],
+  [
+    'henge_redis_writes_dropped_total',
+    'Writes of Redis clients that did not run, because no leader was found or the client had gone',
+    'redisWritesDropped',
+  ],
   ['henge_forwarded_total', "Clients' requests that this node sent to other nodes, repeats included", 'forwarded'],
   [
     'henge_forwarded_in_doubt_total',
