@@ -13,10 +13,12 @@ export function versionsIn({ versions, notes = [] }: Report, name: 'henge' | 'no
 
 /** A sentence for each merged run of another build of Henge, so that nobody takes all figures for those of one. */
 export function otherBuildsIn(report: Report): string[] {
-  const sentences = (report.notes ?? []).flatMap((note) => {
+  const sentences = (report.notes ?? []).flatMap((note, at, notes) => {
     const [first = '', other] = versionsIn({ ...report, notes: [note] }, 'henge');
     if (other === undefined) return [];
-    const parts = partsIn(note)?.join(', ') ?? 'all parts';
+    const measuredAgain = notes.slice(at + 1).flatMap((later) => (later.startsWith(MERGED) && partsIn(later)) || []);
+    const parts = (partsIn(note) ?? ['all parts']).filter((part) => !measuredAgain.includes(part)).join(', ');
+    if (parts === '') return [];
     return `The figures of ${parts} are from Henge ${other}; the full run used ${first}.`;
   });
   return [...new Set(sentences)];
