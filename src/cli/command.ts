@@ -96,7 +96,7 @@ export interface ClusterOptions extends OutputOptions {
   readonly config?: string;
   /** Any certificate of the cluster's authority will do, as between nodes. */
   readonly isAnyNameTrusted?: boolean;
-  /** What is wrong with a configuration file that the command has found by itself. */
+  /** The fault of a configuration file that the command has found by itself. */
   readonly whyNotLocal?: string;
 }
 

@@ -64,7 +64,7 @@ export interface FileFacts {
   whyUsersRefused?: string | undefined;
   /** The same for `--secret-file`. */
   whySecretRefused?: string | undefined;
-  /** Of the users in force. */
+  /** A fingerprint of the users in force. */
   usersFingerprint?: string;
 }
 

@@ -7,8 +7,8 @@
  * if this node had to stand in for all copies of a slot, they would bring old values and deleted keys back.
  *
  * While any member is away or returning, the wait does not begin. A former stand-in may have the only copy of the
- * writes that such a member missed (docs/internals/replication.md, rule 18). It does not end either while a member
- * is silent that was so at its beginning, since the failover is still to come.
+ * writes that such a member missed (docs/internals/replication.md, rule 18). After an absence, the wait also lasts
+ * until every member has been heard again, because a silent one may still fail over.
  *
  * A member that is away serves nothing, but is still in the rows of its slots. It keeps its items, so that on its
  * return it is sent only what it missed.

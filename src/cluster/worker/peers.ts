@@ -17,7 +17,7 @@ const REDIAL_FIRST_MS = 100;
 const REDIAL_MS_MAX = 1_000;
 /** Links are reported as broken after so many failures: members learn of a new one at different moments. */
 const FAILURES_REPORTED = 4;
-/** The loss of its link, and one dial. */
+/** A resting member counts as stopped after so many failures: the lost link, and one dial. */
 const FAILURES_OF_STOPPED = 2;
 /** A peer is unreachable after so long without a link. A restarted worker is dialled again within a second. */
 const UNREACHABLE_MS = 3_000;

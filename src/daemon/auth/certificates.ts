@@ -26,7 +26,7 @@ export class Certificates {
   whyPeersRefuse: string | undefined;
   /** The host at which clients are told to reach this node. */
   advertisedHost: string | undefined;
-  /** Of the files, when they were last read. */
+  /** The stamp of the files when they were last read. */
   #stamp: string;
   #pems: CertificatePems;
   #validity: Validity;

@@ -17,7 +17,7 @@ interface Parts {
   readonly config: Config;
   readonly registry: Registry;
   readonly certificates: Certificates | undefined;
-  /** Those that the node has started with. */
+  /** The secrets that the node started with. */
   readonly running: readonly string[];
 }
 
