@@ -18,7 +18,7 @@
  */
 
 import assert from 'node:assert';
-import { backoffMs, Feature } from '../../protocol/index.js';
+import { backoffMs, Feature, Status } from '../../protocol/index.js';
 import { RowRole } from '../../ring/index.js';
 import { type PeerBits, type Portion, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import { bytesToMove } from './backlog.js';
@@ -102,6 +102,8 @@ export class CatchUp {
   readonly #resends = new Map<number, number>();
   /** The slots that a peer of an older release was made to drop. */
   readonly #resent = new WeakMap<PeerLink, SlotBits>();
+  /** The last declaration on each link, until the peer has accepted it. */
+  readonly #unaccepted = new WeakMap<PeerLink, { readonly epoch: number }>();
   #movedBytes = 0;
   /** Peers whose next leg may begin before the next tick. */
   readonly #due = new Set<number>();
@@ -154,6 +156,10 @@ export class CatchUp {
     this.#due.clear();
     this.parts.holdings.adopt(survey.layout);
     for (const number of numbers) {
+      // A declaration that has crossed this epoch is refused, and so would be a hand-over that relies on it.
+      const link = this.peers.linkTo(number) as PeerLink;
+      const { epoch = Infinity } = this.#unaccepted.get(link) ?? {};
+      if (epoch < survey.layout.epoch && this.#unaccepted.delete(link)) this.declareAgain(survey, number);
       if (this.env.native.countUnsynced(number, survey.sets.led, survey.layout.copiesOf(number)) === 0) continue;
       this.#resendToOldRelease(survey, number);
       if (this.#declareComplete(survey, number) && !this.#legs.has(number)) this.#beginLeg(survey, number);
@@ -224,10 +230,16 @@ export class CatchUp {
   }
 
   #declare({ epoch }: Layout, number: number, slots: SlotBits): void {
-    if (this.peers.linkTo(number) === undefined || isNoSlot(slots)) return;
+    const link = this.peers.linkTo(number);
+    if (link === undefined || isNoSlot(slots)) return;
     // A copy in sync would serve hidden items, or take over without the doubt (docs/internals/replication.md, rule 20).
     const declared = withoutBits(this.env.native.declareSynced(number, slots), SlotSets.read(this.env.native).awaiting);
-    if (!isNoSlot(declared)) this.peers.ask(number, epochFrame('SYNCED', epoch, declared));
+    if (isNoSlot(declared)) return;
+    const declaration = { epoch };
+    this.#unaccepted.set(link, declaration);
+    this.peers.ask(number, epochFrame('SYNCED', epoch, declared), ({ status }) => {
+      if (status === Status.OK && this.#unaccepted.get(link) === declaration) this.#unaccepted.delete(link);
+    });
   }
 
   /** Begins none if the peer needs nothing, moves are paused, or the peer has yet to report its free memory. */
