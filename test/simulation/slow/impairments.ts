@@ -64,11 +64,10 @@ function delayLink({ world, random, node, badLinks }: Victim, delayMs: number): 
 }
 
 function cap({ world, random, plot, node }: Victim): () => void {
-  const { rf, nodes, linkBytesPerMs, isFull } = world.options;
+  const { rf, nodes, linkBytesPerMs } = world.options;
   const bottlenecks = waysOf(plot).map((way) => {
-    const flood = FLOOD_BYTES_PER_MS * (isFull ? FILLED_FACTOR : 1);
-    const drawn = ((flood * (way === 'in' ? rf : rf - 1)) / nodes) * random.between(...CAP_SHARE);
-    const limit = flood * shareOf(world, node, way) * CAP_SHARE_MAX;
+    const drawn = ((floodOf(world) * (way === 'in' ? rf : rf - 1)) / nodes) * random.between(...CAP_SHARE);
+    const limit = capMaxOf(world, node, way);
     const bottleneck = new Bottleneck(world.schedule, OVERHEAD_BYTES_PER_MS + Math.min(drawn, limit));
     world.network.gate(node.name, way).bottleneck = bottleneck;
     return bottleneck;
@@ -86,6 +85,20 @@ function shareOf({ layout }: World, { member }: SimNode, way: 'in' | 'out'): num
     way === 'in' ? Number(row.includes(member.number)) : Number(row[0] === member.number) * (row.length - 1);
   return rows.reduce((sum, row) => sum + passes(row), 0) / rows.length;
 }
+
+/** A change can lower a node's need until it is no longer slow. Its cap follows, unless it has no work to measure. */
+export function narrowToNeed(world: World, node: SimNode): void {
+  for (const way of ['in', 'out'] as const) {
+    const { bottleneck } = world.network.gate(node.name, way);
+    if (bottleneck === undefined || shareOf(world, node, way) === 0) continue;
+    bottleneck.bytesPerMs = Math.min(bottleneck.bytesPerMs, OVERHEAD_BYTES_PER_MS + capMaxOf(world, node, way));
+  }
+}
+
+const floodOf = ({ options }: World): number => FLOOD_BYTES_PER_MS * (options.isFull ? FILLED_FACTOR : 1);
+
+const capMaxOf = (world: World, node: SimNode, way: 'in' | 'out'): number =>
+  floodOf(world) * shareOf(world, node, way) * CAP_SHARE_MAX;
 
 /** After a while a capped node gets more than it needs. Returns a function that undoes it. */
 export function widenSoon({ network, schedule }: World, { name }: SimNode): () => void {

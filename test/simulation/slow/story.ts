@@ -9,7 +9,7 @@ import type { SimClient } from '../world/client.js';
 import { keyInSlot } from '../world/keys.js';
 import { type SimNode, SLOTS } from '../world/node.js';
 import type { Flood } from './flood.js';
-import { impair, widenSoon } from './impairments.js';
+import { impair, narrowToNeed, widenSoon } from './impairments.js';
 import { IMPAIRMENTS, type Impairment, type Phase, type Plot } from './plots.js';
 import { BLOWS } from './second-faults.js';
 import { type Stage, Stall } from './stage.js';
@@ -158,6 +158,7 @@ export class Story {
     const narrow = isChange || removesOther ? widenSoon(stage.world, this.#victim) : undefined;
     await BLOWS[plot.fault](stage, node, this.suspects);
     narrow?.();
+    if (isChange) narrowToNeed(stage.world, this.#victim);
     stage.world.note(`the ${plot.fault} of ${node.name} is over`);
     this.#troubledAtMs = stage.nowMs;
     return true;
