@@ -40,7 +40,7 @@ bool HandOver::hasSay(uint16_t slot, const Arrival& arrival) {
   return arrival.sender == 0 || isFromLeader(slot, arrival) || (arrival.isMerge && peers_.isLedHere(slot));
 }
 
-// Whether every partner has every write of this node. `mayLag`: or had, and has only fallen behind since.
+// Whether every partner has every write of this node. `mayLag`: or has only fallen behind, or is a receiver.
 bool HandOver::isEverybodySynced(uint16_t slot, bool mayLag) const {
   const Row& row = view_.row(slot);
   const uint32_t bit = peers_.bitOf(slot);
@@ -48,7 +48,7 @@ bool HandOver::isEverybodySynced(uint16_t slot, bool mayLag) const {
     if (!isPartner(row.entries[i].role)) continue;
     if (row.entries[i].peer >= PEERS_MAX) return false;
     const PeerSlots& slots = peers_.slotsOf(slot, row.entries[i].peer);
-    if (mayLag && (slots.told & bit) != 0) continue;
+    if (mayLag && ((slots.told & bit) != 0 || roleOf(row.entries[i].role) == RowRole::RECEIVER)) continue;
     if ((slots.synced & bit) == 0 || ((slots.missed | slots.sending) & bit) != 0) return false;
   }
   return true;

@@ -345,7 +345,7 @@ export interface NativeWorker
    * node leads, and whose copies are in sync as far as they must be, are sealed. Returns them.
    */
   seal(goal: number, slots: SlotBits, slotsMax: number): SlotBits;
-  /** The same for all of these slots, also if their copies have fallen behind. */
+  /** The same for all of these slots, also if their copies have fallen behind or are still being filled. */
   sealLagging(goal: number, slots: SlotBits): SlotBits;
   /** Lets sealed slots take writes again. `isGivenToo`: given ones too, because the goal did not take them. */
   unseal(slots: SlotBits, isGivenToo: boolean): void;

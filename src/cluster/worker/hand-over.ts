@@ -11,8 +11,8 @@
  *   seal ─▶ give, as soon as nothing is in flight ─▶ HANDOVER ─▶ the receiver leads the slots that it took
  *                                                             └▶ unseal the slots that it refused
  *
- * A leader that is demoted for a slow link *sheds* its slots instead: all in one batch, and sealed until the link has
- * drained (rule 30).
+ * A leader whose link cannot carry its writes never gets there. If it is being demoted or drained, it *sheds* its slots
+ * instead: all in one batch, and sealed until the link has drained (rule 30).
  *
  * Slots that were given are offered again until the receiver answers, or a later epoch says who leads them. The slots'
  * flags hold all of this state, so another steward can go on from there.
@@ -36,6 +36,10 @@ const BATCH_SLOTS_MAX = 512;
 const POLL_MS_MAX = 20;
 const POLL_SHARE = 1 / 16;
 const SHED_MS_MAX = 60_000;
+/** A drain sheds from this delay of a link, at which calls that need it fail anyway. Streams are paced far below. */
+const CONGESTED_MS = 1_000;
+/** Its receivers then have the drained link for so long. If they need more, the slots take writes in between. */
+const FILL_MS_MAX = 5_000;
 /** Given slots serve no reads until the offer has arrived, so it must not queue behind older data than this. */
 const QUEUED_MS_MAX = 400;
 
@@ -62,6 +66,7 @@ export class HandOvers {
   readonly #openUntilMs = new Map<number, number>();
   #isPolling = false;
   #handed = 0;
+  #congestedAtMs = -Infinity;
   /** A receiving node has taken slots, and none are left in its queue. */
   isDue = false;
 
@@ -84,6 +89,9 @@ export class HandOvers {
     this.isDue = false;
     const { layout, sets } = survey;
     if (layout.view.next === undefined) return;
+    // One congested link may be the fault of its other end.
+    const congested = this.links.all.filter(({ delayMs }) => delayMs >= CONGESTED_MS).length;
+    if (congested > (this.#mayShed(layout) ? 0 : 1)) this.#congestedAtMs = this.env.monoMs();
     const toGo = bothBits(survey.sets.led, handOversOf(survey, this.env.self.number));
     const given = bothBits(toGo, sets.flagged(SlotFlag.GIVEN));
     const sealed = withoutBits(bothBits(toGo, sets.flagged(SlotFlag.SEALED)), given);
@@ -128,7 +136,13 @@ export class HandOvers {
     const { isDemotion, isCancelled, members } = layout.view;
     const isDemoted = members.some((member) => member.number === this.env.self.number && member.isDemoted);
     const isSlow = (this.links.of(goal)?.state ?? 'well') !== 'well';
-    return isDemotion === true && !isCancelled && isDemoted && isSlow && !this.#isAnySilent(layout);
+    return !isCancelled && (!isDemotion || (isDemoted && isSlow)) && this.#mayShed(layout);
+  }
+
+  #mayShed(layout: Layout): boolean {
+    const isLeaving = layout.view.next?.every(({ number }) => number !== this.env.self.number) === true;
+    const isCongested = this.env.monoMs() - this.#congestedAtMs < FILL_MS_MAX;
+    return (layout.view.isDemotion === true || (isLeaving && isCongested)) && !this.#isAnySilent(layout);
   }
 
   #isAnySilent({ view }: Layout): boolean {
@@ -186,7 +200,7 @@ export class HandOvers {
   }
 
   #patienceMs({ isShed, layout }: Batch): number {
-    return isShed && !this.#isAnySilent(layout) ? SHED_MS_MAX : sealMs(this.links.all, this.links.leaseMs);
+    return isShed && this.#mayShed(layout) ? SHED_MS_MAX : sealMs(this.links.all, this.links.leaseMs);
   }
 
   #offer(batch: Batch, slots: SlotBits): void {
