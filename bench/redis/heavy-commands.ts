@@ -1,5 +1,5 @@
 /**
- * The heaviest commands that the limits of docs/reference/redis-compatibility.md allow, one of each kind, for nodes
+ * The heaviest commands that the limits of docs/reference/limits.md allow, one of each kind, for nodes
  * with the default `--max-value` and 512 MiB. All keys with the tag {t} have one leader, so one entry runs them and the
  * others forward.
  */

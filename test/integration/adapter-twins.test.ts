@@ -1,6 +1,12 @@
 /**
  * The same seeded requests go to two copies of an app: one with the framework's own store, and one with Henge. What may
- * differ is listed in docs/reference/adapter-compatibility.md. HENGE_SEED=N runs other sequences.
+ * differ is listed in docs/integrations/ and the stores' doc comments. HENGE_SEED=N runs other sequences.
+ *
+ * Henge also does not copy these quirks of the frameworks' stores:
+ * - @fastify/rate-limit 7 and 8 always announce a whole window with `continueExceeding`.
+ * - @nestjs/throttler 6.0 rounds seconds down, and keeps other keys' hits for ever after a block.
+ * - Keyv may report the delete of an expired key, and from 5.3 to 5.5.1 its `hasMany` finds nothing.
+ * - unstorage ignores `ttl`, returns raw objects uncopied, and empties in `dispose`; 1.0 reads '' as null.
  */
 // @module-tag slow
 import { execFile, spawn } from 'node:child_process';

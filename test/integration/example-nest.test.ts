@@ -35,10 +35,12 @@ it('npm run example -- nest shares a cache, sessions and rate limits between its
   for (const url of [...shop.urls, shop.dashboard]) await expect(fetch(url)).rejects.toThrow();
 }, 180_000);
 
-it('the code of docs/integrations/nest.md is that of the example', () => {
+it('the code for NestJS in docs/integrations/integrations.md is that of the example', () => {
   const plain = (path: string) => readFileSync(join(ROOT, path), 'utf8').replace(/^ +/gm, '');
-  const blocks = Array.from(plain('docs/integrations/nest.md').matchAll(/^```ts\n\/\/ (\S+)\n(.*?)^```/gms));
-  expect(blocks).toHaveLength(plain('docs/integrations/nest.md').split('```ts').length - 1);
+  const section = plain('docs/integrations/integrations.md').split('\n## NestJS\n')[1]?.split('\n## ')[0] ?? '';
+  const blocks = Array.from(section.matchAll(/^```ts\n\/\/ (\S+)\n(.*?)^```/gms));
+  expect(blocks).not.toEqual([]);
+  expect(blocks).toHaveLength(section.split('```ts').length - 1);
   for (const [, file, code = ''] of blocks) {
     for (const part of code.trim().split('\n\n')) expect(plain(`examples/nest/src/${file}`)).toContain(part);
   }

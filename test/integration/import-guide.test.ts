@@ -13,7 +13,7 @@ const [DRY_RUN = [], MOVE = []] = linesOf(
   'start/from-redis',
   /^ +(?:npx |node_modules\/\.bin\/)henge import redis:\S+ (.*)$/gm,
 );
-const RIGHTS = linesOf('reference/import', /^ACL SETUSER import (.*)$/gm).flat();
+const RIGHTS = linesOf('start/from-redis', /^ACL SETUSER import (.*)$/gm).flat();
 const EVENTS = 'notify-keyspace-events';
 const DAY_SECONDS = 86_400;
 
@@ -59,7 +59,7 @@ for (const product of ['redis', 'valkey'] as const) {
       await expect.poll(() => stage.henge.exists(mark)).toBe(0);
     }
 
-    /** Lets the source evict, and resolves to the URL of the reference's user. */
+    /** Lets the source evict, and resolves to the URL of the guide's user. */
     async function allowEvictions(events: string, ...rights: string[]): Promise<string> {
       const configure = (policy: string, flags: string) =>
         stage.redis.call('config', 'set', 'maxmemory-policy', policy, EVENTS, flags);

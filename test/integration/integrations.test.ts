@@ -88,6 +88,8 @@ const BUILD_TIMEOUT_MS = 300_000;
 const SNIPPET_TIMEOUT_MS = 50_000;
 const snippets = readFileSync(join(ROOT, 'docs/integrations/integrations.md'), 'utf8')
   .split(/^#+ /m)
+  // example-nest.test.ts compares these snippets with the app that it runs.
+  .filter((section) => !section.startsWith('NestJS\n'))
   .flatMap((section) => {
     const heading = section.slice(0, section.indexOf('\n'));
     return Array.from(section.matchAll(/^```[jt]s\n(.*?)^```/gms), ([, code = '']) => ({ heading, code }));

@@ -21,7 +21,8 @@ const { hasDjangoRedis, SYSTEM_PYTHON } = (await import(join(ROOT, 'scripts/setu
 const { CACHES } = (await import(join(ROOT, 'test/support/redis-libraries/caches.mjs'))) as { CACHES: object };
 
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
-const PAGE = read('docs/integrations/redis-libraries.md');
+/** redis-clients/offer.ts checks the table of commands. */
+const [PAGE = ''] = read('docs/integrations/redis-libraries.md').split('\n## Commands\n');
 const ENTRIES = 10_000;
 /** Henge's refusals, and the errors that packages make of them. A broken trial must not pass for one. */
 const REFUSED = /^error: .*(does not offer|has at most|CROSSSLOT|EXECABORT|attempts to lock)/;

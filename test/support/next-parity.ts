@@ -1,7 +1,8 @@
 /**
  * Sends the same seeded requests to an app with the cache of Next.js and to one with Henge, and compares all that a
- * visitor or the origin sees. The sequences leave out only the differences that docs/reference/adapter-compatibility.md
- * lists.
+ * visitor or the origin sees. The sequences leave out only the differences that docs/integrations/next.md lists,
+ * and two rare ones. With Henge, an expired tag stays expired when it is then made stale. And a page that renders while
+ * another request reads its stale `use cache` result may show that result for a second.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

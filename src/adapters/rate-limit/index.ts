@@ -21,7 +21,12 @@ export interface ExpressHits {
   resetTime: Date;
 }
 
-/** The `store` of express-rate-limit. */
+/**
+ * The `store` of express-rate-limit.
+ *
+ * A window begins with a key's first hit, also in version 6. Each `windowMs` has its own counters, under keys that
+ * begin with `rate-limit/NAME/`.
+ */
 export class HengeRateLimitStore {
   /** By this, express-rate-limit notices a request that is counted twice. `init` adds the window to the name. */
   readonly prefix: string;
@@ -127,7 +132,12 @@ interface FastifySettings {
   readonly routeInfo?: { readonly method?: unknown; readonly url?: string; readonly constraints?: object };
 }
 
-/** Makes the `store` of @fastify/rate-limit, which wants a class. */
+/**
+ * Makes the `store` of @fastify/rate-limit, which wants a class.
+ *
+ * Unlike with the plugin's own store, routes with one `groupId` share their counts, `exponentialBackoff` blocks a key
+ * for as long as it announces, and a new result of a `timeWindow` function applies from the key's next window on.
+ */
 export function fastifyRateLimitStore(source: ClientSource | undefined, options: RateLimitOptions): FastifyStoreClass {
   checkOptions('fastifyRateLimitStore', options);
   const { name, protect = false } = options;

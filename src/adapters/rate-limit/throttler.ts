@@ -16,7 +16,12 @@ export interface ThrottlerStorageOptions extends RateLimitOptions {
   readonly skipOnError?: boolean | undefined;
 }
 
-/** The `storage` of @nestjs/throttler, with the sliding windows and blocks of its own storage. */
+/**
+ * The `storage` of @nestjs/throttler, with the sliding windows and blocks of its own storage.
+ *
+ * Hits beyond 100 in a window count for up to 1% longer. Each named throttler has its own block, even if `generateKey`
+ * ignores the name.
+ */
 export class HengeThrottlerStorage {
   readonly #connection: Connection;
   readonly #windows: SharedWindows;

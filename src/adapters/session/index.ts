@@ -61,7 +61,12 @@ const DAY_MS = 86_400_000;
 const TOUCH_AFTER_SHARE = 0.01;
 const TOUCH_AFTER_MS_MAX = 60_000;
 
-/** The `store` of express-session and @fastify/session. Every method takes a callback, and also returns a promise. */
+/**
+ * The `store` of express-session and @fastify/session. Every method takes a callback, and also returns a promise.
+ *
+ * With Express, the store may call `genid` once more and discard the id. With Fastify, turn an attribute of one
+ * session's cookie off with `null`, since JSON drops `undefined`.
+ */
 export class HengeSessionStore extends Emitter {
   readonly #warnings = new Warnings('henge/session');
   readonly #connection: Connection;

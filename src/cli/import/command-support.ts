@@ -30,7 +30,7 @@ export const SUBCOMMANDS = setOf(`
   slowlog|get slowlog|len slowlog|reset script|load script|exists script|flush script|kill
 `);
 
-/** An earlier import has left these in the statistics. */
+/** An earlier import has left these in the statistics. So a dry run cannot show that an app uses them. */
 const OF_IMPORT = setOf('hpttl asking client|tracking cluster|nodes cluster|slots zcard zscan');
 /** Replication, monitoring and administration. A command stands for its subcommands too. */
 const OF_OPERATORS = setOf(`

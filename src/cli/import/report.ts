@@ -7,6 +7,7 @@ import { COPIED } from './items.js';
 import type { Phase, Run } from './run.js';
 import { CONFLICT, type Group } from './tally.js';
 
+/** The output of --json. */
 export interface Result {
   readonly source: string;
   readonly isDryRun: boolean;

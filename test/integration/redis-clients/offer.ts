@@ -49,8 +49,9 @@ export function describeOffer(cluster: SharedCluster): void {
     expect(await Promise.all([extend, release].map((line) => follow(line, 'mine')))).toEqual(['OK', 1]);
   });
 
-  it('docs/integrations/redis.md lists exactly the commands of COMMAND LIST', async () => {
-    const table = /^## Commands\n.*?^(\|.*?)\n\n/ms.exec(PAGE)?.[1] ?? '';
+  it('docs/integrations/redis-libraries.md lists exactly the commands of COMMAND LIST', async () => {
+    const page = readFileSync(join(ROOT, 'docs/integrations/redis-libraries.md'), 'utf8');
+    const table = /^## Commands\n.*?^(\|.*?)\n\n/ms.exec(page)?.[1] ?? '';
     const listed = Array.from(table.matchAll(/`([A-Z_]+)\b[^`]*`/g), ([, name = '']) => name.toLowerCase());
     const offered = (await cluster.ioredis('a').call('COMMAND', 'LIST')) as string[];
     expect(offered).toContain('get');

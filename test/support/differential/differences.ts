@@ -1,6 +1,6 @@
 /**
- * Where Henge's reply differs from that of Redis on purpose. Random programs avoid exactly these cases, and
- * docs/reference/redis-compatibility.md names each of them.
+ * Where Henge's reply differs from that of Redis on purpose. Random programs avoid exactly these cases.
+ * docs/integrations/redis.md names those that matter to apps.
  */
 
 interface Difference {

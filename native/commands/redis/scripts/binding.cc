@@ -1,3 +1,5 @@
+// Unlike in Redis, `redis.log` and `redis.set_repl` do nothing. `pairs` and `rawget` do not see into a library or _G,
+// and `rawset` changes one for that run alone. As in Valkey, `server` is another name of `redis`.
 #include "binding.h"
 
 #include "../../../lua/globals.h"
