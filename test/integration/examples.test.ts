@@ -10,9 +10,7 @@ import { ROOT } from '../../rig/paths.js';
 const run = promisify(execFile);
 const BUILD_TIMEOUT_MS = 300_000;
 const CLIENT = "import { fakeHenge } from 'henge/testing';\nconst cache = fakeHenge();";
-const text = ['testing', 'client-metrics']
-  .map((page) => readFileSync(join(ROOT, `docs/client/${page}.md`), 'utf8'))
-  .join('');
+const text = readFileSync(join(ROOT, 'docs/client/testing.md'), 'utf8');
 const examples = Array.from(text.matchAll(/^```ts\n(.*?)^```/gms), ([, code = '']) => code);
 
 beforeAll(() => run(process.execPath, [join(ROOT, 'scripts/client.mjs')]), BUILD_TIMEOUT_MS);

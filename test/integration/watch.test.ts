@@ -7,7 +7,7 @@ import { TestCluster } from '../support/cluster.js';
 import { until } from '../support/steady-time.js';
 
 const TIMEOUT_MS = 120_000;
-/** A near cache serves a value for at most this long after its key has changed (docs/client/near-cache.md). */
+/** A near cache serves a value for at most this long after its key has changed (docs/client/channels.md). */
 const STALE_MS_MAX = 1_500;
 const KEYS = Array.from({ length: 60 }, (_, index) => `key:${index}`);
 const all = (value: unknown): Record<string, unknown> => Object.fromEntries(KEYS.map((key) => [key, value]));
@@ -56,8 +56,8 @@ describe('a watch', { timeout: TIMEOUT_MS }, () => {
     expect(told.sort()).toEqual([...wanted, 'written key:short', 'expired key:short'].sort());
   });
 
-  it("keeps an app's own cache up to date, as docs/client/near-cache.md shows", async () => {
-    const text = readFileSync(new URL('../../docs/client/near-cache.md', import.meta.url), 'utf8');
+  it("keeps an app's own cache up to date, as docs/client/channels.md shows", async () => {
+    const text = readFileSync(new URL('../../docs/client/channels.md', import.meta.url), 'utf8');
     const [, example = ''] = /```ts\n(for await \(const event of cache\.watch[^`]*)```/.exec(text) ?? [];
     const AsyncFunction = (async () => undefined).constructor as FunctionConstructor;
     await using cache = await connect();

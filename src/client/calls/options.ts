@@ -21,7 +21,10 @@ export interface CallOptions {
   readonly deadlineMs?: number | undefined;
   /** Aborts the call. An aborted write may still have been applied. */
   readonly signal?: AbortSignal | undefined;
-  /** Gets a promise for work that goes on after this call. Default: the client's `waitUntil`. */
+  /**
+   * Gets a promise for work that goes on after this call. Default: the client's `waitUntil`. Calls within a loader do
+   * not inherit it.
+   */
   readonly waitUntil?: WaitUntil | undefined;
 }
 
@@ -45,7 +48,9 @@ export interface WriteOptions extends CallOptions {
 export interface StoreOptions extends WriteOptions {
   /** Time to live. Default: the client's `ttl`; without one the item never expires. */
   readonly ttl?: Ttl | undefined;
-  /** An existing item keeps its expiry and its protection. */
+  /**
+   * An existing item keeps its expiry and its protection. For a large value, pass `protect` again.
+   */
   readonly keepTtl?: boolean | undefined;
   /**
    * Protects the item from eviction until it expires. Needs a ttl. Fails with PROTECTED_FULL if the node has reached

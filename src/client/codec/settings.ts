@@ -6,7 +6,10 @@ import { Classes, type StoredClasses } from './classes.js';
 import type { MessagePackForm, ValueSettings } from './codec.js';
 
 export interface ValueOptions {
-  /** Classes whose instances come back as instances, by the names under which they are stored: `{ Decimal }`. */
+  /**
+   * Classes whose instances come back as instances, by the names under which they are stored: `{ Decimal }`. A client
+   * without that name reads the encoded data. If `decode` throws, the read fails with CORRUPT_VALUE.
+   */
   readonly classes?: StoredClasses | undefined;
   /**
    * For readers in other languages: 'plain' writes standard MessagePack if that can express the value, and 'strict'

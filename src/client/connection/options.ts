@@ -46,7 +46,8 @@ export interface ConnectionOptions {
   /**
    * Asks a second copy when a read takes longer than about 95 % (or another percentile) of reads do, and avoids a slow
    * leader. The consistency is then that of `nearest`. A healthy cluster gets at most 5 % more reads, or 10 % with a
-   * percentile up to 90. Off by default.
+   * percentile up to 90. Off by default. Misses of `getOrSet`, `take`, locks, markers of tags and chunks are not
+   * hedged.
    */
   readonly hedge?: boolean | { readonly percentile: number } | undefined;
   /** Most requests in flight to one node; further calls fail with QUEUE_FULL. At most 65,536, the default. */

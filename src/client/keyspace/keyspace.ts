@@ -138,7 +138,10 @@ export class Keyspace<V = unknown> {
     return this.#calls.has(key, options);
   }
 
-  /** Milliseconds until the key expires; Infinity if it never does, undefined if it is missing. */
+  /**
+   * Milliseconds until the key expires; Infinity if it never does, undefined if it is missing. It includes the time for
+   * which `getOrSet` keeps a stale value.
+   */
   ttl(key: Key, options?: GetOptions): Promise<number | undefined> {
     return this.#calls.ttl(key, options);
   }
@@ -165,7 +168,8 @@ export class Keyspace<V = unknown> {
 
   /**
    * Stores the bytes of a source of any size up to the limit of `largeValues`, with bounded memory. The value appears
-   * when the source has ended; until then, and if the source fails, the key keeps its old value.
+   * when the source has ended; until then, and if the source fails, the key keeps its old value. The bytes are not
+   * compressed.
    */
   setStream(key: Key, source: ByteSource, options: ConditionalSetOptions): Promise<Version | undefined>;
   setStream(key: Key, source: ByteSource, options?: SetOptions): Promise<void>;
@@ -214,7 +218,10 @@ export class Keyspace<V = unknown> {
     return refusalOf('deleteMany', options, surplus) ?? this.#calls.deleteMany(keys, options);
   }
 
-  /** Sets a new time to live (0: the item never expires, and is not protected). Resolves to false if it is missing. */
+  /**
+   * Sets a new time to live (0: the item never expires, and is not protected). Resolves to false if it is missing. It
+   * changes the version, and does not keep a value of `getOrSet` fresh for longer.
+   */
   touch(key: Key, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
     return this.#calls.touch(key, ttl, options);
   }
@@ -231,7 +238,8 @@ export class Keyspace<V = unknown> {
 
   /**
    * Adds `by` to an integer atomically, and resolves to the result. A missing key counts as `initial` (default 0) and
-   * is created, unless `create` is false: then the result is undefined. Bigints cover the whole signed 64-bit range.
+   * is created, unless `create` is false: then the result is undefined. Bigints cover the whole signed 64-bit range. A
+   * tagged value is refused with NOT_A_NUMBER.
    */
   increment(key: Key, by?: number, options?: IncrementOptions<number> & { create?: true }): Promise<number>;
   increment(key: Key, by: bigint, options?: IncrementOptions<bigint> & { create?: true }): Promise<bigint>;
@@ -261,7 +269,8 @@ export class Keyspace<V = unknown> {
 
   /**
    * Appends text or bytes to stored text or bytes atomically, and resolves to the new length in bytes. A missing key is
-   * created, unless `create` is false: then the result is undefined.
+   * created, unless `create` is false: then the result is undefined. A tagged, compressed or large value is refused
+   * with NOT_TEXT.
    */
   append(key: Key, addition: string | Uint8Array, options?: CreateOptions & { create?: true }): Promise<number>;
   append(key: Key, addition: string | Uint8Array, options?: CreateOptions): Promise<number | undefined>;
@@ -272,7 +281,7 @@ export class Keyspace<V = unknown> {
   /**
    * The stored value. If the key is missing, calls the loader and stores its result (but not undefined). One loader
    * runs per key in the whole cluster, and other processes wait for its result. Callers in one process get the same
-   * loaded object.
+   * loaded object. A process that has waited for `loadDeadlineMs` runs its own loader.
    * @see GetOrSetOptions for stale values and for a failing cache
    */
   getOrSet<T extends V | undefined>(
@@ -285,7 +294,8 @@ export class Keyspace<V = unknown> {
 
   /**
    * Ends all values that have one of the tags in this namespace, in constant time: also those that are being loaded.
-   * If the call fails, the client keeps trying, and meanwhile treats the tags as invalidated.
+   * If the call fails, the client keeps trying, and meanwhile treats the tags as invalidated. It is not ordered with
+   * calls on keys, so await it.
    */
   invalidateTags(tags: string | readonly string[], options?: InvalidateOptions): Promise<void>;
   invalidateTags(tags: string | readonly string[], options?: InvalidateOptions, surplus?: unknown): Promise<void> {
@@ -326,7 +336,7 @@ export class Keyspace<V = unknown> {
   /**
    * All keys; those that are not UTF-8 come as Buffers. A key may come again if nodes join, leave or fail meanwhile,
    * and be missed if it is created or deleted meanwhile. With `values`, yields pairs, and no Redis hashes or
-   * sorted sets.
+   * sorted sets. Without it, the keys of stale values are listed too, so that a loop of deletes finds them.
    */
   scan(options?: ScanOptions & { values?: false | undefined }): AsyncGenerator<FoundKey, void, undefined>;
   scan<T extends V = V>(options: ScanOptions & { values: true }): AsyncGenerator<[FoundKey, T], void, undefined>;
@@ -336,7 +346,8 @@ export class Keyspace<V = unknown> {
 
   /**
    * Deletes every key (of the namespace), with the promise of a delete at the level `ack`; resolves to how many there
-   * were. A key that another client writes meanwhile may stay.
+   * were. A key that another client writes meanwhile may stay. The count includes markers of tags and chunks, and may
+   * be too low while members change. The call needs every node that is not away.
    */
   clear(options?: WriteOptions): Promise<number>;
   clear(options?: WriteOptions, surplus?: unknown): Promise<number> {
@@ -354,7 +365,8 @@ export class Keyspace<V = unknown> {
   /**
    * Sends the value to the channel's subscribers in the whole cluster, and resolves to the number of subscriptions that
    * it reached. A client's messages arrive in the order of its calls, each at most once. The default deadline is 5 s,
-   * unless the client has a `deadlineMs`.
+   * unless the client has a `deadlineMs`. One client's subscriptions to the same channel or prefix count as one.
+   * Messages are not compressed.
    */
   publish<T = unknown>(channel: string, value: T, options?: CallOptions): Promise<number> {
     return this.#calls.publish(channel, value, options);

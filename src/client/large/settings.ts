@@ -17,7 +17,7 @@ export type LargeValuesOption =
 export interface LargeOptions {
   /**
    * `true` or `{ bytesMax, readBytesMax }`: stores values beyond the nodes' `--max-value` in chunks, up to `bytesMax`
-   * (default 256 MiB). Off by default. See docs/client/large-values.md.
+   * (default 256 MiB). `readBytesMax` limits what `get` reads, but not `getStream`. Off by default.
    */
   readonly largeValues?: LargeValuesOption | undefined;
 }

@@ -15,7 +15,8 @@ import type { LockKeyWrite, LockStore } from './store.js';
 
 /**
  * The share of the time to live that a holder counts on. A store's clock runs up to a tenth fast while it follows its
- * machine's clock. The rest is for late timers, and for the error with which replicas convert the moment of expiry.
+ * machine's clock. The rest is for late timers, and for the error with which replicas convert the moment of expiry. The
+ * margin holds if the time to live is at least ten round trips between nodes.
  */
 export const TRUSTED_SHARE = 0.8;
 /** A write gets this share of the time to live at most, so that one lost request does not cost the lock. */

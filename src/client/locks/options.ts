@@ -15,7 +15,10 @@ export interface LockOptions {
    * `failoverMs`, so '15s' or more.
    */
   readonly ttl?: Ttl | undefined;
-  /** How long to wait for the lock. 0: try once. Infinity: no limit. Default: twice the default `ttl`. */
+  /**
+   * How long to wait for the lock. 0: try once. Infinity: no limit. Default: twice the default `ttl`. One attempt may
+   * take the client's `deadlineMs`, however short this is.
+   */
   readonly wait?: number | string | undefined;
   /** Ends the wait with ABORTED. `withLock` also passes it on to the callback's signal. */
   readonly signal?: AbortSignal | undefined;

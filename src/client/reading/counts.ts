@@ -14,7 +14,8 @@ import type { Fleet } from '../routing/fleet.js';
 
 /**
  * How the read of one key has ended. `stale`: the caller got a stale value. `loaded`: getOrSet missed, and waited for
- * a loader of any process. `miss`: another read found nothing. `failed`: the call rejected.
+ * a loader of any process. `miss`: another read found nothing. `failed`: the call rejected. `has`, `ttl` and `scan`
+ * have no outcome.
  */
 export type ReadOutcome = 'hit' | 'nearHit' | 'stale' | 'miss' | 'loaded' | 'failed';
 

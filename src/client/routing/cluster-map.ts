@@ -178,7 +178,7 @@ export class ClusterMap {
 
   /**
    * Whether a call with this deadline should fail at once: no node can be reached that leads the slot, or will
-   * lead it in time (docs/client/outages.md, "When the cache is down").
+   * lead it in time (docs/client/connecting.md, "When the cache is down").
    */
   isUnreachable(link: NodeLink | undefined, deadlineMs: number): boolean {
     if (link !== undefined) return link.pipeline.isGivenUp(deadlineMs) || (link.isBarred && !this.#isFailoverLikely);

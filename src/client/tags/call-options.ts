@@ -42,7 +42,10 @@ export interface EntryOptions extends GetOptions {
 
 /** Options of `invalidateTags`. */
 export interface InvalidateOptions extends CallOptions {
-  /** For this long at most the values are stale, not missing: `getOrSet` returns them while it loads new ones. */
+  /**
+   * For this long at most the values are stale, not missing: `getOrSet` returns them while it loads new ones. At most
+   * 30 days. A second invalidation does not prolong it.
+   */
   readonly staleFor?: Ttl | undefined;
   /** The tags stay valid in other regions (docs/operating/regions.md). */
   readonly local?: boolean | undefined;

@@ -2,6 +2,9 @@
  * Turns a JavaScript value into MessagePack, in one pass. A part that would be read as something else gets a mark
  * (marks.ts), and a part that cannot be stored is refused. The strict form has neither marks nor private extensions:
  * it refuses the parts that need them, except that `undefined` is treated as in JSON.
+ *
+ * As in JSON, symbol keys and an array's named properties are left out, and an object that occurs twice is stored
+ * twice. Lone surrogates become U+FFFD. A Date is a MessagePack timestamp, and a number beyond 32 bits is a float.
  */
 
 import { types } from 'node:util';
