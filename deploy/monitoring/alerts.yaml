@@ -74,28 +74,28 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.member }} is slow and still leads its slots; henge status says why'
-          runbook: docs/operating/slow-nodes.md#a-slow-node-is-not-demoted
+          runbook: docs/operating/runbooks.md#a-slow-node-is-not-demoted
       - alert: HengeNodeDemoted
         expr: max by (job, cluster, namespace, service, member) (henge_member_demoted{cause="slow"})
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.member }} was demoted for being slow; other nodes lead its slots'
-          runbook: docs/operating/slow-nodes.md#a-node-was-demoted
+          runbook: docs/operating/runbooks.md#a-node-was-demoted
       - alert: HengeLinkSlow
         expr: henge_peer_link_slow == 1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: 'the link from {{ $labels.instance }} to {{ $labels.peer }} is much slower than the others'
-          runbook: docs/operating/slow-nodes.md#a-link-is-slow
+          runbook: docs/operating/runbooks.md#a-link-is-slow
       - alert: HengeReplicaLagging
         expr: henge_lagging == 1 unless henge_joining == 1 unless henge_returning == 1
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: 'replicas on {{ $labels.instance }} lag behind their leaders'
-          runbook: docs/operating/slow-nodes.md#replicas-lag
+          runbook: docs/operating/runbooks.md#replicas-lag
       - alert: HengeCertificateExpiring
         expr: henge_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }

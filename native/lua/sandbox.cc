@@ -1,3 +1,6 @@
+// The system's Lua 5.1 lacks the patches of Redis' own copy. The stopped collector avoids its uses after free
+// (CVE-2024-46981, CVE-2025-49844), the fresh image avoids code left for another user's script (CVE-2022-24735,
+// CVE-2025-46818), and the library `bit` (CVE-2024-31449) is not offered.
 #include "sandbox.h"
 
 #include <algorithm>

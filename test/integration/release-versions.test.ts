@@ -1,4 +1,4 @@
-/** Users can tell which build they run: by today's commands, and by docs/reference/legacy-upgrading.md. */
+/** Users can tell which build they run: by today's commands, and by docs/operating/upgrading.md. */
 // @module-tag slow
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,7 +33,7 @@ test.for(OLD)('the upgrade page tells $name from the other builds of 0.1.0', SLO
     ...['invalidate', 'doctor'].filter((command) => help.includes(`\n  ${command} `)).slice(0, 1),
     ...['henge_redis_connections', 'henge_frames_total'].filter((metric) => metrics.includes(`\n${metric}`)),
   ];
-  const lines = readFileSync(join(ROOT, 'docs/reference/legacy-upgrading.md'), 'utf8').split('\n');
+  const lines = readFileSync(join(ROOT, 'docs/operating/upgrading.md'), 'utf8').split('\n');
   const row = lines.find((line) => line.includes(`| ${release.name} |`));
   expect(row?.match(/(?<=\| `)\w+/g)).toEqual(seen);
 });

@@ -13,13 +13,32 @@ import { blocksOf, environmentIn, type Line, OWN } from '../support/printed-comm
 const TIMEOUT_MS = 180_000;
 const DAEMON = /^(etcd|henge serve|henge verify) /;
 
+/** Later events in the cluster's life. Nodes and etcd start with the page's commands. */
+function laterChanges(documented: readonly Line[]): Line[][] {
+  const own = (text: string): Line => ({ host: OWN, text });
+  const on = (host: string) => documented.find((line) => line.host === host) as Line;
+  const inZoneOfC = (name: string, host: string): Line[] => {
+    const text = on('10.0.0.3').text.replace(/\bc\b/g, name).replace('10.0.0.3', host);
+    return [own(`henge cert ${name} ${host}`), { host, text }];
+  };
+  const etcd = on('10.0.0.9');
+  return [
+    [own('henge remove c'), ...inZoneOfC('d', '10.0.0.4')],
+    [own('henge verify --allow slow'), on('10.0.0.1'), own('henge status')],
+    inZoneOfC('e', '10.0.0.5'),
+    [own('henge get greeting'), own('henge remove d e')],
+    [{ ...etcd, text: `${etcd.text} --data-dir new.etcd` }, own('henge status')],
+  ];
+}
+
 test.skipIf(!mayPartition || !isEtcdInstalled)(
   'the commands for three machines by hand work as printed',
   {
     timeout: TIMEOUT_MS,
   },
   async () => {
-    const blocks = blocksOf('docs/operating/deployment.md', 'Three machines by hand');
+    const documented = blocksOf('docs/operating/deployment.md', 'Three machines by hand');
+    const blocks = [...documented, ...laterChanges(documented.flat())];
     const hosts = new Set([OWN, ...blocks.flat().map(({ host }) => host)]);
     using folder = scratch();
     await using machines = await TestMachines.open(folder.path, environmentIn(folder.path), ...hosts);

@@ -55,6 +55,7 @@ resources: { requests: { cpu: 1, memory: 2Gi }, limits: { memory: 2Gi } }
 # Name of the Secret with the cluster's secret and certificates: secret, ca.crt, node.crt and node.key.
 # It is mounted at /identity. For users, add users.json to it and set `settings.users` to /identity/users.json.
 # Empty: a release keeps its Secret. A new release takes RELEASE-identity, and makes it if it is missing.
+# An install hook makes it, so `--no-hooks` leaves it out.
 identity: ''
 
 # Name of a Secret with ca.crt, tls.crt and tls.key, as cert-manager makes it. Then `identity` needs only `secret`.

@@ -9,7 +9,7 @@
 import type { AliveRecord, MemberRecord, TopologyMember, TopologyView } from '../records.js';
 
 export interface StopObstacle {
-  /** Stable, for scripts: docs/operating/runbooks.md lists them. */
+  /** Stable, for scripts. */
   readonly code: 'member-down' | 'turn' | 'syncing' | 'rebalance' | 'paused' | 'only-copy' | 'no-registry';
   readonly reason: string;
 }

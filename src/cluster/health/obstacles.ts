@@ -1,4 +1,4 @@
-/** Why a slow member keeps its work; docs/operating/slow-nodes.md has the table. Pure. */
+/** Why a slow member keeps its work; docs/operating/runbooks.md has the table. Pure. */
 import { type AliveRecord, type BaseMember, type EpochRecord, participantsOf, type Vitals } from '../records.js';
 import { lowerMedian } from './judgement.js';
 

@@ -36,11 +36,7 @@ test('the upgrade page, the alerts and the Grafana dashboard recommend no deprec
   const deprecated = read('docs/reference/metrics.md').match(/(?<=^\| `)\w+(?=`.*Deprecated)/gm) ?? [];
   expect(deprecated).toContain('henge_commands_total');
   // The first column of a table names what is replaced.
-  const pages = ['docs/operating/upgrading.md', 'docs/reference/legacy-upgrading.md'];
-  const advice = pages
-    .map(read)
-    .join('')
-    .replace(/^\|[^|]*/gm, '');
+  const advice = read('docs/operating/upgrading.md').replace(/^\|[^|]*/gm, '');
   const names = [advice, read('deploy/monitoring/alerts.yaml'), read('deploy/monitoring/grafana.json')].join(' ');
   expect(names.match(/\w+/g)?.filter((name) => deprecated.some((each) => each === name))).toEqual([]);
 });

@@ -1,7 +1,10 @@
 /**
  * A registry in the API server of Kubernetes, for clusters in pods: records are ConfigMaps, and each process has a
- * Lease. A node uses its pod's service account, over plain HTTPS. docs/operating/registries.md lists the objects and
- * rights.
+ * Lease. A node uses its pod's service account, over plain HTTPS. The chart's Role has the rights that it needs.
+ *
+ * Every renewal of a Lease reaches every node: at the default TTL, 270 watch events a second for 30 nodes, and 3,000
+ * for 100. Larger clusters therefore need a longer TTL, or etcd. A ConfigMap takes 1 MiB, and the largest record, the
+ * topology of 127 nodes during a change, has about 470 kB.
  */
 import {
   type Guard,
