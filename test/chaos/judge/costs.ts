@@ -178,7 +178,7 @@ export class Costs {
     // Chunks that get no protection may be evicted before the last one is written (docs/client/large-values.md).
     if (code === 'OUT_OF_MEMORY')
       return this.excuses.allow('protectedFull', kind === 'large' && this.has('crowding', failure));
-    // A publisher keeps to a silent node for some seconds (docs/reference/client-behaviour.md).
+    // A publisher keeps to a silent node for some seconds (docs/client/channels.md).
     return this.excuses.allow('lostMessage', kind === 'channels' && maybeApplied && this.has('silence', failure));
   }
 

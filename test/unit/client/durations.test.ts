@@ -1,4 +1,4 @@
-/** The meaning of 0 and Infinity for every duration that an app can give (docs/reference/client-behaviour.md). */
+/** The meaning of 0 and Infinity for every duration that an app can give. */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { HengeSessionStore } from '../../../src/adapters/session/index.js';
 import { type FakeHenge, fakeHenge } from '../../../src/client/testing/index.js';
