@@ -4,9 +4,10 @@
  */
 // @module-tag slow
 import { readFileSync } from 'node:fs';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { HengeSessionStore } from '../../src/adapters/session/index.js';
-import type { Henge, HengeError } from '../../src/client/index.js';
+import type { ConnectOptions, Henge, HengeError } from '../../src/client/index.js';
+import { replaceEnvironment } from './order/environment.js';
 import { replaceTimers } from './world/application.js';
 import { SimClient } from './world/client.js';
 import { keyInSlot } from './world/keys.js';
@@ -61,6 +62,11 @@ class Story implements Disposable {
 
   async wait(ms: number): Promise<void> {
     await this.world.schedule.runUntil(this.world.schedule.nowMs + ms);
+  }
+
+  /** Later calls come from a new client. */
+  connect(options: ConnectOptions): void {
+    this.#client = new SimClient(this.world, 'app', this.world.random.fork(), DEADLINE_MS, undefined, options);
   }
 
   /** `result` is the error if the call fails. */
@@ -197,6 +203,128 @@ it('getOrSet at quorum waits for absent copies until its deadline, runs its load
   copies[1]?.start();
   await story.wait(5_000);
   expect((await story.call((cache) => cache.get(KEY, { read: 'quorum' }))).result).toBe('old');
+});
+
+describe('while a majority of the copies is away', () => {
+  async function begin(options: Partial<WorldOptions> = {}): Promise<Story> {
+    const story = await Story.begin({ nodes: 5, ...options });
+    for (const node of story.copiesOf(0)) node.crash(false);
+    await story.wait(10_000);
+    return story;
+  }
+
+  it.for(['quorum', 'all'] as const)('each write at %s that needs the old value waits, and fails', async (ack) => {
+    using story = await begin();
+    const requests: ((cache: Henge) => Promise<unknown>)[] = [
+      (cache) => cache.increment(KEY, 1, { ack }),
+      (cache) => cache.append(KEY, '+', { ack }),
+      (cache) => cache.touch(KEY, 60_000, { ack }),
+      (cache) => cache.take(KEY, { ack }),
+      (cache) => cache.set(KEY, 'new', { ack, keepTtl: true }),
+      (cache) => cache.set(KEY, 'new', { ack, ifAbsent: true }),
+    ];
+    for (const request of requests) {
+      const { result, tookMs } = await story.call(request);
+      expect(result, String(request)).toMatchObject({ code: 'NOT_ENOUGH_REPLICAS', maybeApplied: false });
+      expect(Math.abs(tookMs - DEADLINE_MS)).toBeLessThan(100);
+    }
+  });
+
+  it.for<[string, (cache: Henge) => Promise<unknown>, unknown]>([
+    ['set', (cache) => cache.set(KEY, 'new', { ack: 'quorum' }), 'new'],
+    ['delete', (cache) => cache.delete(KEY, { ack: 'quorum' }), undefined],
+    ['clear', (cache) => cache.clear(), undefined],
+  ])('a %s ends the wait of a read at quorum, and holds when the copies return', async ([, request, value]) => {
+    using story = await begin();
+    const read = async () => (await story.call((cache) => cache.get(KEY, { read: 'quorum' }))).result;
+    expect(await read()).toMatchObject({ code: 'NOT_ENOUGH_REPLICAS' });
+    expect((await story.call(request)).result).not.toBeInstanceOf(Error);
+    expect(await read()).toBe(value);
+    for (const node of story.copiesOf(0)) node.start();
+    await story.wait(10_000);
+    expect(await read()).toBe(value);
+  });
+
+  it('the whole slot waits with fence', async () => {
+    using story = await begin({ onPartition: 'fence' });
+    expect((await story.call((cache) => cache.get(KEY))).result).toMatchObject({ code: 'NOT_READY' });
+    expect((await story.call((cache) => cache.set(KEY, 'new'))).result).toMatchObject({ code: 'NOT_READY' });
+  });
+});
+
+it.for([
+  ['serve', 'only writes at one'],
+  ['fence', 'no write'],
+] as const)('with %s, an isolated leader serves reads, and after a lease takes %s', async ([onPartition]) => {
+  using story = await Story.begin({ onPartition });
+  const { network, nodes, registry, options } = story.world;
+  const [leader] = story.copiesOf(0) as [SimNode];
+  registry.faults.unreachable.add(leader.name);
+  for (const { name } of nodes.filter((node) => node !== leader)) {
+    for (const isolated of [leader.name, 'app']) {
+      network.cut(isolated, name);
+      network.cut(name, isolated);
+    }
+  }
+  for (const ms of [options.ttlMs, 30_000]) {
+    await story.wait(ms);
+    const { result } = await story.call((cache) => cache.set(KEY, 'new'));
+    if (onPartition === 'fence') expect(result).toMatchObject({ code: 'NOT_READY' });
+    else expect(result).not.toBeInstanceOf(Error);
+    for (const read of ['primary', 'nearest'] as const) {
+      const found = await story.call((cache) => cache.get(KEY, { read }));
+      expect(found.result, read).toBe(onPartition === 'fence' ? 'old' : 'new');
+    }
+    for (const ack of ['quorum', 'all'] as const) {
+      const refused = await story.call((cache) => cache.set(KEY, 'new', { ack }));
+      expect(['NOT_READY', 'NOT_ENOUGH_REPLICAS']).toContain((refused.result as HengeError).code);
+    }
+  }
+});
+
+it('with three copies, a write at quorum does not wait for a silent replica, and one at all does', async () => {
+  using story = await Story.withoutRegistry({ rf: 3 });
+  story.copiesOf(0)[1]?.pause();
+  const quorum = await story.call((cache) => cache.set(KEY, 'new', { ack: 'quorum' }));
+  expect(quorum.result).not.toBeInstanceOf(Error);
+  expect(quorum.tookMs).toBeLessThan(50);
+  const { result } = await story.call((cache) => cache.set(KEY, 'newer', { ack: 'all' }));
+  expect(result).toMatchObject({ code: 'DEADLINE', maybeApplied: true });
+});
+
+it.for([0, 1, 2])('calls wait for less than 0.2 s while node %i stops gracefully', async (victim) => {
+  using story = await Story.begin();
+  let hasStopped = false;
+  story.world.nodes[victim]?.stop(false, () => {
+    hasStopped = true;
+  });
+  const endMs = story.world.schedule.nowMs + 3_000;
+  while (story.world.schedule.nowMs < endMs) {
+    const { result, tookMs } = await story.call((cache) => Promise.all(KEYS.map((key) => cache.set(key, 'new'))));
+    expect(result).not.toBeInstanceOf(Error);
+    expect(tookMs).toBeLessThan(200);
+    await story.wait(20);
+  }
+  expect(hasStopped).toBe(true);
+});
+
+it('a read waits for an earlier upload for half its deadline', async () => {
+  using story = await Story.withoutRegistry({ statesValueLimit: true });
+  onTestFinished(replaceEnvironment(story.world.random.fork()));
+  story.connect({ largeValues: true });
+  await story.getAll();
+  // Some chunks belong to this node, so the upload cannot end.
+  story.world.nodes.find((node) => !story.copiesOf(0).includes(node))?.pause();
+  const { result, tookMs } = await story.call((cache) => {
+    return Promise.race([cache.set(KEY, Buffer.alloc(30_000), PATIENT), cache.get(KEY)]);
+  });
+  expect(result).toBe('old');
+  expect(Math.abs(tookMs - DEADLINE_MS / 2)).toBeLessThan(50);
+});
+
+it('failoverMs is at least 5 s with a shorter lease', async () => {
+  using story = await Story.begin({ ttlMs: 2_000 });
+  expect((await story.call(async (cache) => cache.failoverMs)).result).toBe(5_000);
 });
 
 describe('without replicas, the slots of a dead node', () => {

@@ -41,7 +41,7 @@ export const EXCUSES = {
   degradedRead: { passes: 'a degraded read without a write at `one`', sentence: 'It may lack a write at `one`.' },
   isolatedRead: {
     passes: 'an old value below `quorum`, while a copy is cut off',
-    sentence: 'In both modes the isolated node answers reads at `primary` and `nearest`, which may be stale.',
+    sentence: 'In both modes the isolated node serves reads at `primary` and `nearest`, which may be stale.',
   },
   absentQuorum: {
     passes: 'a leader, or a call below `quorum`, without a write whose copies are absent',
@@ -126,7 +126,7 @@ export const EXCUSES = {
   },
   cutTransaction: {
     passes: 'a Redis transaction of which a stopping node had read only the beginning',
-    sentence: 'A stopping node closes its Redis connections, and does not run what it has not answered.',
+    sentence: 'A stopping node closes its Redis connections, and does not run commands that got no response.',
   },
   regionLag: {
     passes: 'an invalidation that crosses late, while a node or the link has a fault',
