@@ -1,5 +1,5 @@
 /**
- * A cluster of real daemons, for tests, chaos runs, benchmarks and the demonstration (docs/internals/rig.md). It owns
+ * A cluster of real daemons, for tests, chaos runs, benchmarks and the demonstration (docs/internals/tests.md). It owns
  * its nodes, and a temporary folder for their secret, their arenas and, by default, their registry.
  */
 import { randomUUID } from 'node:crypto';

@@ -1,6 +1,6 @@
 /**
  * Runs the simulator on many seeds, after building the addon and the simulator itself (into dist-simulation/).
- * test/simulation/main.ts lists the options, docs/internals/simulator.md explains them. The seeds run in plain Node
+ * test/simulation/main.ts lists the options, docs/internals/tests.md explains them. The seeds run in plain Node
  * processes, which take two thirds of the time that vitest would.
  */
 import { spawnSync } from 'node:child_process';

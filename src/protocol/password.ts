@@ -6,6 +6,12 @@
  * The password is never sent, and the node does not have it: it keeps a verifier, which can check a password but not
  * replace it. A proof is good for this connection only. Over TLS it covers a secret of the two ends (`binding`), so
  * that nobody between them can pass it on.
+ *
+ * A node that dials sends HELLO with its role, and its name as the key. Its user is its own number and the other
+ * node's, as in `1 2`, so a proof holds for one direction and pair. The other node must know that name and number. The
+ * password is HMAC-SHA256(secret, "henge peer") in hex, where the secret is its file without surrounding blanks. Over
+ * TLS, nodes always bind to keying material. A PEER may then send opcodes from 0x40 up. A FORWARDER carries its
+ * clients' requests, with all rights, and nothing about replicas.
  */
 import { promisify } from 'node:util';
 import { NONCE_BYTES } from './hello.js';

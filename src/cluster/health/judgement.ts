@@ -1,10 +1,12 @@
 /**
- * Finds the slow nodes and links in the members' vitals (docs/internals/health.md). Pure.
+ * Finds the slow nodes and links in the members' vitals (docs/internals/replication.md#health). Pure.
  *
  *        a    b    c
  *   a    -    1  200     Most links of c are slow, and the link among the others is not.
  *   b    1    -  200     That c finds everybody slow says nothing against a or b.
  *   c  200  200    -
+ *
+ * That a node's complaints also count against itself is from Lifeguard (Dadgar et al., 2018).
  */
 import type { Vitals } from '../records.js';
 import { SLOW_MS } from './link-meter.js';

@@ -1,4 +1,10 @@
-/** Turns the readings of one link into its round trip, lag and delay (docs/internals/health.md). Pure. */
+/**
+ * Turns the readings of one link into three measures (docs/internals/replication.md#health). Pure.
+ *
+ * - The round trip is that of heartbeats, which queue behind the link's data. It is smoothed as in RFC 6298.
+ * - The lag is how long the peer has lacked a write. As in Kafka it is a time, so a burst does not count.
+ * - The delay is the longer of the last round trip and the wait of the oldest write in flight, from any worker.
+ */
 import type { LinkReading } from '../../store/index.js';
 import { Silence } from '../control/silence.js';
 import type { Timing } from './timeouts.js';

@@ -1,4 +1,4 @@
-/** How long a node waits for another one: by the measured round trip and the lease (docs/internals/health.md). Pure. */
+/** Timeouts between nodes, from the measured round trip and the lease (docs/internals/replication.md#health). Pure. */
 
 /** The retransmission timeout of a link (RFC 6298), and its delay. */
 export interface Timing {
