@@ -4,6 +4,9 @@
  *
  * Each case starts a cluster that lacks one node, adds the rest, leaves it idle, and kills a member. A cluster has at
  * most 128 members, so with 300 nodes the figures include 172 nodes that were refused and wait.
+ *
+ * Messages grow with the workers and with the square of the members, since each link carries two heartbeats a second.
+ * Watch events of the registry grow with the square too, but only during a change.
  */
 import { MEMBERS_MAX } from '../src/cluster/index.js';
 import type { Counts } from '../test/simulation/census.js';

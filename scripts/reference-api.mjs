@@ -34,8 +34,8 @@ const API = `# The client's API
 const ADAPTERS = `# The adapters' API
 
 [integrations.md](../integrations/integrations.md) shows each adapter in use.
-It also lists the forms of a \`ClientSource\` or
-\`ClientOrUrl\`: a client, a URL, or the [options of a client](api.md#connectoptions). Methods that only the framework
+A \`ClientSource\` or \`ClientOrUrl\` is
+a client, a URL, or the [options of a client](api.md#connectoptions). Methods that only the framework
 calls are left out here.`;
 
 /** @param {string} scratch an empty folder */

@@ -5,19 +5,20 @@ const INTRODUCTION = `# Options of a node
 
 Each option of \`henge serve\` is a flag, an environment variable, or a key in the file of \`--config\`:
 \`--max-value 4mb\`, \`HENGE_MAX_VALUE=4mb\` and \`maxValue: 4mb\` mean the same.
-[Configuration](../operating/configuration.md) says how to write and change them, and [limits](limits.md) has their
-ranges. The client has [options of its own](api.md#connectoptions).`;
+[Configuration](../operating/deployment.md#configuration) says how to write and change them, and
+[limits](limits.md) has their ranges. The client has [options of its own](api.md#connectoptions).`;
 
 /** Links and details that are too long for `--help`. */
 const NOTES = {
   name: 'It may have letters, digits, `.`, `_` and `-`',
   listen: 'The log names the port (`event: listening`)',
-  advertise: 'See [the advertised address](../operating/configuration.md#the-advertised-address)',
+  advertise: 'See [the advertised address](../operating/deployment.md#the-advertised-address)',
   redis: 'Port 0 takes a free one, which the log names. See [Redis clients](../integrations/redis.md)',
-  scripts: '`HENGE_LUA_LIBRARY` names another file of the library. See [Lua scripts](../integrations/redis-scripts.md)',
-  registry: 'See [registries](../operating/registries.md)',
-  memory: 'It includes the index, and is allocated at the start. See [sizing](../operating/sizing.md)',
-  maxProtected: 'At most half of the memory; 0 refuses all. See [eviction](../concepts/eviction.md)',
+  scripts:
+    '`HENGE_LUA_LIBRARY` names another file of the library. See [Lua scripts](../integrations/redis.md#lua-scripts)',
+  registry: 'See [registries](../operating/deployment.md#registries)',
+  memory: 'It includes the index, and is allocated at the start. See [sizing](../concepts/memory.md#sizing)',
+  maxProtected: 'At most half of the memory; 0 refuses all. See [eviction](../concepts/memory.md#eviction)',
   regionLog: 'The value of the node that runs the relay counts. See [regions](../operating/regions.md)',
   workers: "The default respects a cgroup's CPU quota (v1 or v2)",
   zone: 'See [placement](../concepts/placement.md#zones-and-weights)',

@@ -1,7 +1,8 @@
 /**
  * `npm run docs`: generates pages of docs/reference/ from the source. The API's pages come from the types and doc
  * comments of the package's entry points, and the command's page from its `--help`. Options, error codes and
- * metrics come from the tables that define them.
+ * metrics come from the tables that define them. Limits come from their constants, findings and JSON fields from their
+ * types, and routes from the HTTP server.
  *
  *   node scripts/references.mjs           writes the pages
  *   node scripts/references.mjs --check   changes nothing, and fails if a page is stale
@@ -19,19 +20,28 @@ if (!installNpmPackages('all')) process.exit(1);
 // These need packages, which a fresh clone has only from here on.
 const { apiPages } = await import('./reference-api.mjs');
 const { commandPage } = await import('./reference-command.mjs');
-const { errorsPage } = await import('./reference-errors.mjs');
+const { ERROR_TYPE, errorsPage } = await import('./reference-errors.mjs');
+const { FINDING_TYPES, findingsPage } = await import('./reference-findings.mjs');
+const { limitsPage } = await import('./reference-limits.mjs');
 const { metricsPage } = await import('./reference-metrics.mjs');
 const { optionsPage } = await import('./reference-options.mjs');
+const { REPORT_TYPES, reportSections } = await import('./reference-reports.mjs');
+const { routesPage } = await import('./reference-routes.mjs');
 const { importSources } = await import('./reference-source.mjs');
+const { loadTypes } = await import('./reference-types.mjs');
 
 const scratch = await mkdtemp(join(tmpdir(), 'henge-references-'));
 try {
   const sources = await importSources(scratch);
+  const types = loadTypes([ERROR_TYPE, ...FINDING_TYPES, ...REPORT_TYPES]);
   const texts = {
     'cli.md': await commandPage(sources),
     'configuration.md': optionsPage(sources.config),
-    'errors.md': await errorsPage(sources.errors),
+    'errors.md': await errorsPage(sources.errors, types),
+    'findings.md': findingsPage(types),
+    'limits.md': limitsPage(),
     'metrics.md': metricsPage(sources.metrics),
+    'routes.md': [routesPage(), reportSections(types)].join('\n\n'),
     ...(await apiPages(scratch)),
   };
   const pages = new Map(Object.entries(texts).map(([name, text]) => [name, `${NOTE}\n\n${text.trim()}\n`]));

@@ -32,25 +32,30 @@ const SILENT = {
   reasons: [] as readonly string[],
   /** Problems that the node reports although it serves. */
   warnings: [] as readonly string[],
+  /** Items on this node, replicas included. */
   items: 0,
   bytes: 0,
   memoryUsed: 0,
   memoryLimit: 0,
   /** Bytes by kind, together `memoryLimit`. */
   memory: {} as Readonly<Record<string, number>>,
-  /** Bytes that are protected from eviction, the share's limit, and the part of them that is in the reserves. */
+  /** Bytes that are protected from eviction. Expired items count until they are swept. */
   protectedBytes: 0,
+  /** The limit of the protected share. */
   protectedBytesMax: 0,
+  /** The part of `protectedBytes` that is in the reserves, and does not count against the limit. */
   protectedReserveBytes: 0,
-  /** Counters since the node's memory was made. */
+  /** Like `misses`, `evictions` and `operations`, counted since the node's arena was created. */
   hits: 0,
   misses: 0,
   evictions: 0,
   uptimeMs: 0,
   workers: 0,
-  /** Replicas that the node holds, how many of them may be missing writes, and slots that it is taking over. */
+  /** Slots of which the node holds a replica. */
   copySlots: 0,
+  /** Those of `copySlots` that may be missing writes. */
   joiningSlots: 0,
+  /** Slots that are failing over to this node. */
   takingOverSlots: 0,
   /** Those of `joiningSlots` in which it stands in for a bypassed member, and needs only the new writes. */
   standInSlots: 0,
@@ -72,6 +77,7 @@ export interface NodeReport extends Readonly<typeof SILENT>, Pick<Member, 'name'
   /** The member's state in the topology, or `unreachable` if it should be in and did not answer. */
   readonly state: string;
   readonly isAnswering: boolean;
+  /** Slots that the node leads. */
   readonly slots: number;
   readonly operations: number;
 }
@@ -90,6 +96,7 @@ export type AssessedNode = NodeReport & MemberAssessment;
 
 export interface AssessedCluster extends ClusterReport, Omit<Assessment, 'members'> {
   readonly nodes: readonly AssessedNode[];
+  /** Absent unless a change is under way or moves are paused. */
   readonly rebalance: RebalanceStatus | undefined;
   /** Absent without links to other regions. */
   readonly regions?: RegionsStatus;

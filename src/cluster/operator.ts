@@ -48,10 +48,13 @@ export interface ChangeWarning {
 export interface DemotionStatus {
   readonly member: string;
   readonly epoch: number;
+  /** Other nodes lead its slots, or are getting them. */
   readonly isDemoted: boolean;
+  /** Writes do not wait for it. */
   readonly isBypassed: boolean;
   /** An operator has asked for the demotion. */
   readonly isManual: boolean;
+  /** Its peers find it slow. */
   readonly isSlow: boolean;
   /** Slots are being handed over, for the demotion or promotion of any member. */
   readonly isHandingOver: boolean;

@@ -1,4 +1,4 @@
-/** What the questions about keys have in common at both ends (docs/internals/usage.md). */
+/** What the questions about keys have in common at both ends. */
 
 /** Why a key is missing, by the numbers of native/store/usage/removals.h. */
 export const MISS_CAUSES = ['absent', 'expired', 'evicted', 'deleted', 'invalidated'] as const;

@@ -116,8 +116,11 @@ export interface MemberAssessment extends Measured {
   readonly name: string;
   /** For people: its state, or `joining`, `demoted`, `starting`, `stopping`, `unreachable`, `not serving`. */
   readonly condition: string;
+  /** A finding of the level `problem` names it. */
   readonly hasProblem: boolean;
+  /** Other nodes lead its slots. */
   readonly isDemoted: boolean;
+  /** Writes do not wait for it. */
   readonly isBypassed: boolean;
   /** Items of the slots that it leads. */
   readonly ledItems: number;
@@ -130,9 +133,9 @@ export interface CutLink extends CutSlots {
 }
 
 export interface Assessment extends Redundancy {
-  /** Each item once, however many copies it has. */
+  /** Each item once, however many copies it has. An estimate on large nodes, and while slots move. */
   readonly distinctItems: number;
-  /** At most LINKS_NAMED_MAX of them. */
+  /** Only the first few, if there are many. */
   readonly cutLinks: readonly CutLink[];
   /** Slots that any cut link affects. */
   readonly cutSlots: number;

@@ -78,9 +78,12 @@ export interface QuotaFacts {
   readonly isRecordDamaged: boolean;
 }
 
+type ReasonCode = keyof typeof REASONS | 'starting' | 'orphaned';
+type WarningCode = keyof typeof WARNINGS;
+
 export interface Finding {
   /** Stable: for scripts, alerts and the log. */
-  readonly code: string;
+  readonly code: ReasonCode | WarningCode | FailingKind;
   /** For an operator: what is wrong, and what follows from it. */
   readonly text: string;
 }
@@ -100,7 +103,7 @@ export interface HealthReport {
 }
 
 export const HEALTHY: HealthReport = { reasons: [], warnings: [], isCoordinator: false };
-export const notServing = (code: string, text: string): HealthReport => ({ ...HEALTHY, reasons: [{ code, text }] });
+export const notServing = (code: ReasonCode, text: string): HealthReport => ({ ...HEALTHY, reasons: [{ code, text }] });
 
 /** What a worker reports when its primary process is gone. */
 export const ORPHANED = notServing(
@@ -118,7 +121,7 @@ const isPassedOver = ({ self, slotsLed }: NodeFacts, state: TopologyMember['stat
   self !== undefined && standingOf(self) === state && slotsLed === 0;
 
 /** In the order in which an operator should read them. Texts follow `not serving: ` in the log. */
-const REASONS: Rules = {
+const REASONS = {
   draining: ['draining: the node is about to stop', ({ isDraining }) => isDraining],
   'no-worker': ['no worker answers: requests to this node hang or are refused', ({ isAnswering }) => !isAnswering],
   'cut-off': [
@@ -163,12 +166,12 @@ const REASONS: Rules = {
     "the clock of this machine is far from the other nodes' clocks: they lead until it is right",
     (facts) => isPassedOver(facts, 'returning') && facts.isClockOff,
   ],
-};
+} satisfies Rules;
 
 /** Every release begins the warning with these words. */
 export const UNWRITABLE = 'the registry refuses writes, so failover and restarts cannot work';
 
-const WARNINGS: Rules = {
+const WARNINGS = {
   'no-lease': [
     'no lease: the registry does not answer or has dropped this node; other nodes may take over its slots',
     ({ hasLease, isFenced }) => !hasLease && !isFenced,
@@ -221,7 +224,7 @@ const WARNINGS: Rules = {
     ({ storeAheadMs = 0 }) => Math.abs(storeAheadMs) > CLOCK_OFF_MS,
   ],
   'broken-link': [({ brokenLinks }) => brokenLinks.join('; '), ({ brokenLinks }) => brokenLinks.length > 0],
-};
+} satisfies Rules;
 
 /** The store's clock makes up one millisecond in so many (native/store/machine_time.h). */
 const SLEW_DIVISOR = 10;
@@ -237,7 +240,10 @@ export function examine(facts: NodeFacts): HealthReport {
   const found = (rules: Rules): readonly Finding[] =>
     Object.entries(rules)
       .filter(([, [, holds]]) => holds(facts))
-      .map(([code, [text]]) => ({ code, text: typeof text === 'string' ? text : text(facts) }));
+      .map(([code, [text]]) => ({
+        code: code as Finding['code'],
+        text: typeof text === 'string' ? text : text(facts),
+      }));
   const failing = (facts.failing ?? []).map((code) => ({ code, text: FAILING_CALLS[code].text }));
   const { isCoordinator, losses, peers, files: { usersFingerprint } = {} } = facts;
   return {

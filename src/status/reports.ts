@@ -81,6 +81,6 @@ export interface SlotTraffic extends Rated {
 }
 
 interface KeyTraffic extends SlotTraffic {
-  /** The key's first bytes as Latin-1, which keeps every byte. */
+  /** The key's first bytes. Nodes exchange them as Latin-1, which keeps every byte; HTTP shows UTF-8. */
   readonly key: string;
 }

@@ -44,7 +44,7 @@ export function findingsOf(figures: Figures, wholeBytes: number): UsageNote[] {
 
 function waste({ total, groups, isPartial }: Figures): UsageNote[] {
   const whole = isPartial ? 'the bytes in this report' : 'the stored bytes';
-  const notes = groups.flatMap((group) => {
+  const notes = groups.flatMap((group): UsageNote[] => {
     const [share, unread] = [group.bytes / total.bytes, group.neverRead ?? 0];
     if (unread < MOSTLY_UNREAD || share * unread < WASTE_SHARE_MIN) return [];
     const text = `${nameOf(group)} takes ${percent(share)} of ${whole}, and ${percent(unread)} of it is never read`;

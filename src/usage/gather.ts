@@ -1,4 +1,9 @@
-/** Asks the nodes for their usage, and makes one report of it. Each item is counted by its slot's leader alone. */
+/**
+ * Asks the nodes for their usage, and makes one report of it. Each item is counted by its slot's leader alone.
+ *
+ * Native code counts (native/store/usage/, native/commands/survey.h), daemon/worker/inspection/ responds, and this
+ * folder adds up the responses for the command, the dashboard and the metrics.
+ */
 import type { Henge, HengeError, Topology } from '../client/index.js';
 import { keyText } from '../formats/keys.js';
 import { count, duration } from '../formats/wording.js';
@@ -94,7 +99,7 @@ function reportOf(gathered: Gathered, pattern: GroupPattern, options: UsageOptio
   const isPartial = pattern.text !== '' || nodes.some((node) => node.isPartial);
   const tombstones = Math.round(sumOf(nodes.map(({ stats }) => stats.tombstones)) / copies);
   const text = `older clients read ${count(whole.unjudged)} tagged values, which count as hits even if invalidated`;
-  const incomplete = [...gaps, ...(whole.unjudged > 0 ? [{ code: 'old-clients', text }] : [])];
+  const incomplete = [...gaps, ...(whole.unjudged > 0 ? [{ code: 'old-clients', text } as const] : [])];
   return {
     ...figures,
     internal: { items, bytes },
@@ -150,7 +155,7 @@ function gapsOf(
     const [uptimeMs, error] = [answers.get(name)?.uptimeMs, failures.get(name)];
     if (departed.has(name)) return { code: 'away', text: `the items and reads of ${name} are missing: it is away` };
     if (error !== undefined) {
-      const [code, why] = isOfOldRelease(error)
+      const [code, why]: [UsageNote['code'], string] = isOfOldRelease(error)
         ? ['old-node', 'it runs an older release']
         : ['no-answer', error.message];
       return { code, text: `the items and reads of ${name} are missing: ${why}` };
@@ -160,7 +165,10 @@ function gapsOf(
     const text = `${name} started ${duration(uptimeMs)} ago, so some absent keys may have been removed before that`;
     return uptimeMs + START_SLACK_MS < windowMs ? { code: 'no-history', text } : undefined;
   };
-  const moving = { code: 'rebalancing', text: 'slots are moving, so a few items may count twice or not at all' };
+  const moving: UsageNote = {
+    code: 'rebalancing',
+    text: 'slots are moving, so a few items may count twice or not at all',
+  };
   return [...members.flatMap(({ name }) => gapOf(name) ?? []), ...(next === undefined ? [] : [moving])];
 }
 

@@ -35,13 +35,15 @@ export interface NodeUsage {
 /** Ratios and shares are from 0 to 1, and null if there is nothing to divide by. */
 export interface UsageFigures {
   readonly items: number;
-  /** Keys and values, of one copy. */
+  /** Keys and values, of one copy. An invalidated value counts until it is replaced or evicted. */
   readonly bytes: number;
   /** With the records' headers. */
   readonly memoryBytes: number;
-  /** Shares of `bytes`. */
+  /** A share of `bytes`. */
   readonly withoutTtl: number | null;
+  /** A share of `bytes`. A key also counts as read if it was touched, found by `has`, or set soon after eviction. */
   readonly neverRead: number | null;
+  /** Without `has`, `ttl`, the polls of `getOrSet`, and reads of tag markers, chunks and locks. */
   readonly reads: number;
   readonly readsPerSecond: number;
   readonly hits: number;
@@ -78,7 +80,25 @@ export interface CurvePoint {
 }
 
 export interface UsageNote {
-  readonly code: string;
+  readonly code:
+    | 'pushed-out'
+    | 'at-maximum'
+    | 'hash-tag'
+    | 'never-read'
+    | 'most-misses'
+    | 'more-memory'
+    | 'evictions'
+    | 'enough-memory'
+    | 'little-traffic'
+    | 'away'
+    | 'no-answer'
+    | 'old-node'
+    | 'old-clients'
+    | 'no-history'
+    | 'rebalancing'
+    | 'quotas'
+    | 'assumed-memory'
+    | 'beyond-curve';
   readonly text: string;
 }
 
@@ -94,6 +114,7 @@ export interface UsageReport {
   readonly quotas: readonly UsageQuota[];
   /** In about one copy. Null if the report is of some keys only, because a tombstone has no key. */
   readonly tombstones: { readonly count: number; readonly memoryBytes: number } | null;
+  /** Empty without `--largest`. */
   readonly largest: readonly { key: string; bytes: number; ttlMs: number | null; isChunked: boolean }[];
   /** Always for all keys of the nodes that were asked. Empty with too little traffic. */
   readonly curve: readonly CurvePoint[];

@@ -48,11 +48,11 @@ export function hitRatioAfter(
   };
 }
 
-const ASSUMED_MEMORY = {
+const ASSUMED_MEMORY: UsageNote = {
   code: 'assumed-memory',
   text: 'a new node is assumed to have as much memory for its weight as the others',
 };
-const BEYOND_CURVE = {
+const BEYOND_CURVE: UsageNote = {
   code: 'beyond-curve',
   text: "a node's memory per slot changes more than fourfold, so the hit ratio may change more",
 };

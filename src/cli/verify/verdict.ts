@@ -39,12 +39,16 @@ export function resultOf(findings: Findings, facts: RunFacts) {
     ...counts,
     p99Ms: all.p99Ms,
     verdict: verdictOf(findings, facts),
+    /** Keys that could not be read at the end. */
     unread,
     reads,
     writes,
+    /** Failed calls by their error code. */
     failures: Object.fromEntries(failures),
     longestMs: all.longestMs,
+    /** Latencies of the seconds in which the cluster did not change. */
     quiet,
+    /** Latencies of the seconds in which it changed. */
     during,
     stalledMs: facts.stalledMs,
     epochs: facts.epochs,
@@ -54,6 +58,7 @@ export function resultOf(findings: Findings, facts: RunFacts) {
     rate: facts.rate,
     slowMs: facts.slowMs,
     allowed: facts.allowed,
+    /** The first wrong values. */
     examples,
   };
 }

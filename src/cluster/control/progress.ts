@@ -20,7 +20,7 @@ export interface RebalanceStatus {
   readonly epoch: number;
   /** The epoch that ends the change, unless a death or a return makes another one before. null: idle. */
   readonly next: number | null;
-  /** Slots that get another leader or other copies: all of them, and those that are done. */
+  /** Slots that get another leader or other copies. */
   readonly slotsTotal: number;
   readonly slotsDone: number;
   /** Bytes of the items to send, as the nodes estimate them. They grow while clients write. */
@@ -32,16 +32,19 @@ export interface RebalanceStatus {
   readonly etaMs: number | null;
   /** An operator paused moves. While idle, this applies to the next change. */
   readonly isPaused: boolean;
+  /** An operator cancelled this change. */
   readonly isCancelled: boolean;
   /** The change waits for a member that is away or returning. Slots that were handed over go back meanwhile. */
   readonly isSuspended: boolean;
   /** The change swaps leaders and replicas: of hot slots, or to demote or promote a member. */
   readonly isSwap: boolean;
+  /** The swap demotes or promotes a member. */
   readonly isDemotion: boolean;
   /** The coordinator swaps leaders by itself when the load is uneven. */
   readonly isAuto: boolean;
-  /** The replication factor, and the one that an operator wants. It gets there one copy at a time. */
+  /** The present replication factor. */
   readonly rf: number;
+  /** The factor that an operator wants. The cluster gets there one copy at a time. */
   readonly rfWanted: number;
   /** The factor after the change under way; null if that change keeps it. */
   readonly nextRf: number | null;

@@ -41,8 +41,9 @@ export interface LoadedTopology extends RowsSource {
 export interface NodeShare {
   readonly name: string;
   readonly requestsPerSecond: number;
-  /** The node's part of the load, and the part that its weight asks for unless it is demoted; both from 0 to 1. */
+  /** The node's part of the load, from 0 to 1. */
   readonly share: number;
+  /** The part that its weight asks for; 0 if it is demoted. */
   readonly target: number;
 }
 

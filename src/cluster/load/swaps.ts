@@ -63,7 +63,9 @@ export interface SwapPlan {
   readonly verdict: 'swap' | 'balanced' | 'no-gain' | 'no-load' | 'one-copy';
   /** The epoch for which the plan holds. */
   readonly epoch: number;
+  /** As measured. */
   readonly before: LoadShares;
+  /** As expected after the swaps. */
   readonly after: LoadShares;
   readonly swaps: readonly Swap[];
   /** All exceptions to the slot table after the swaps. */

@@ -1,5 +1,8 @@
 /**
- * What a node's processes need besides the arena, and the `--memory` that follows from it (docs/operating/sizing.md).
+ * What a node's processes need besides the arena, and the `--memory` that follows from it (docs/concepts/memory.md).
+ *
+ * The manual asks for 512 MiB for each worker, because its peak is about 460: 60 of its own, 256 for connections, 16
+ * for a burst and for memory not yet returned, 64 for a large transaction, and 64 for results that wait for replicas.
  */
 const MIB = 2 ** 20;
 
