@@ -16,14 +16,45 @@ const filesBelow = (folder: string): string[] =>
     .filter(({ name }) => !/^(\.|node_modules$|dist)/.test(name))
     .flatMap((entry) => (entry.isDirectory() ? filesBelow(join(folder, entry.name)) : [join(folder, entry.name)]));
 const isPage = (path: string) => path.endsWith('.md');
-/** The pages and anchors that the messages, alerts and deployment files of releases up to 0.2.0 print. */
-const FORWARDED: Record<string, string[]> = {
+/** The pages and anchors that the messages, alerts and deployment files of releases print. */
+const RELEASED: Record<string, string[]> = {
   'docs/benchmarks.md': [],
+  'docs/client/locks.md': [],
   'docs/configuration.md': [],
   'docs/deployment.md': [],
   'docs/install.md': [],
+  'docs/integrations/redis-scripts.md': [],
+  'docs/integrations/redis.md': [],
   'docs/kubernetes.md': [],
   'docs/monitoring.md': ['alerts', 'cut-links', 'health-checks', 'under-replicated-slots'],
+  'docs/operating/configuration.md': [],
+  'docs/operating/deployment.md': [],
+  'docs/operating/kubernetes.md': [],
+  'docs/operating/monitoring.md': [
+    'alerts',
+    'cut-links',
+    'health-checks',
+    'the-protected-share',
+    'under-replicated-slots',
+  ],
+  'docs/operating/quotas.md': [],
+  'docs/operating/rebalancing.md': ['adding-and-draining-nodes'],
+  'docs/operating/regions.md': ['warnings-and-alerts'],
+  'docs/operating/runbooks.md': [
+    'a-machine-died',
+    'clock-skew',
+    'failover',
+    'redis-commands-are-refused',
+    'shutdown-and-restart',
+    'the-registry-was-lost',
+    'writes-were-lost',
+  ],
+  'docs/operating/slow-nodes.md': [
+    'a-link-is-slow',
+    'a-node-was-demoted',
+    'a-slow-node-is-not-demoted',
+    'replicas-lag',
+  ],
   'docs/operations.md': [
     'a-machine-died',
     'alerts',
@@ -36,10 +67,16 @@ const FORWARDED: Record<string, string[]> = {
   ],
   'docs/performance.md': [],
   'docs/rebalancing.md': ['adding-and-draining-nodes'],
+  'docs/reference/limits.md': [],
   'docs/regions.md': ['warnings-and-alerts'],
   'docs/runbooks.md': ['a-machine-died', 'clock-skew', 'failover', 'shutdown-and-restart', 'the-registry-was-lost'],
+  'docs/start/install.md': [],
 };
-const DOCS = filesBelow('docs').filter((path) => isPage(path) && !(path in FORWARDED));
+/** Pages that only lead a released link on to today's page. */
+const FORWARDED = filesBelow('docs').filter(
+  (path) => isPage(path) && read(path).startsWith('<!-- Earlier releases print this path. -->'),
+);
+const DOCS = filesBelow('docs').filter((path) => isPage(path) && !FORWARDED.includes(path));
 const PAGES = [...readdirSync(ROOT), ...['docs', 'examples', 'deploy'].flatMap(filesBelow)].filter(isPage);
 const proseOf = (page: string) => read(page).replace(/^ *```.*?^ *```/gms, '');
 
@@ -61,7 +98,7 @@ function exists(page: string, link: string): boolean {
   const [file, anchor] = link.split('#');
   const target = file ? join(dirname(page), file) : page;
   // Today's pages and code must name the real page.
-  if (target in FORWARDED) return false;
+  if (FORWARDED.includes(target)) return false;
   return existsSync(join(ROOT, target)) && (anchor === undefined || anchorsOf(target).includes(anchor));
 }
 
@@ -82,9 +119,13 @@ test('every page that the code names exists', () => {
   expect(named.filter(({ link }) => !exists('README.md', link))).toEqual([]);
 });
 
-test.for(Object.entries(FORWARDED))('released links to %s lead on to the manual', ([page, anchors]) => {
-  expect(anchorsOf(page).slice(1)).toEqual(anchors);
-  for (const section of read(page).split(/^## /m)) expect(section).toMatch(/\]\(\w+\/[\w-]+\.md/);
+test.for(Object.entries(RELEASED))('released links to %s find their page and heading', ([page, anchors]) => {
+  expect(anchorsOf(page)).toEqual(expect.arrayContaining(anchors));
+});
+
+test.for(FORWARDED)('released links to %s lead on to the manual', (page) => {
+  expect(anchorsOf(page).slice(1)).toEqual(RELEASED[page]);
+  for (const section of read(page).split(/^## /m)) expect(section).toMatch(/\]\([\w./-]+\.md/);
 });
 
 test('docs/README.md lists every page', () => {
@@ -130,7 +171,7 @@ test('the example of the README and the recipe for a lock work on a single defau
   const run = new Function('Henge', 'database', `return (async () => { ${body} })()`);
   expect(await run(Henge, { user: (id: number) => ({ id }) })).toEqual([{ id: 42 }, 1]);
 
-  const recipe = matchesOf(read('docs/client/writing.md'), /^```ts\n(.*?)^```/gms).find((code) =>
+  const recipe = matchesOf(read('docs/client/client.md'), /^```ts\n(.*?)^```/gms).find((code) =>
     code.includes('makeReport'),
   );
   const follow = new Function('cache', 'makeReport', `return (async () => { ${recipe} })()`);
