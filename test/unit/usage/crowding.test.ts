@@ -88,7 +88,7 @@ test('a group that misses because of its own maximum is told so', () => {
 });
 
 const curve = [1, 2, 4].map((memoryFactor) => ({ memoryFactor, hitRatio: memoryFactor === 1 ? 0.4 : 0.8 }));
-const curveNotes = [{ code: 'quotas', text: 'no quotas' }];
+const curveNotes = [{ code: 'quotas' as const, text: 'no quotas' }];
 
 test.for([
   ['far from its maximum', quota('a:', 0.2, { maxShare: 0.9 }), false, 'from 40 % to 80 %'],
