@@ -1,5 +1,5 @@
 # A tag such as v0.2.0 makes a draft release with the npm packages and the Helm chart, and pushes the image to the
-# repository's container registry. docs/internals/packages.md has the steps.
+# repository's container registry. docs/internals/tests.md#releasing has the steps.
 name: Release
 
 on:

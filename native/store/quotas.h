@@ -1,4 +1,4 @@
-// Memory quotas: limits for groups of keys, which decide only who is evicted (docs/operating/quotas.md).
+// Memory quotas: limits for groups of keys, which decide only who is evicted (docs/operating/usage.md#quotas).
 //
 // The primary process writes the table into the side memory, and each worker reads it into a trie of its own. Records
 // do not know their group, so a change applies to existing items at once. eligibility.h enforces the limits.

@@ -16,7 +16,7 @@ using protocol::Status;
 
 constexpr uint64_t MIB = 1 << 20;
 constexpr uint32_t MEGABYTE = 1'000'000;
-// The promise of docs/operating/quotas.md.
+// The promise of docs/operating/usage.md#quotas.
 constexpr double TOLERANCE = 0.05;
 
 Quota quotaOf(std::string_view prefix, double minShare, double maxShare = 0) {

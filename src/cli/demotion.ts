@@ -1,4 +1,6 @@
-/** `henge demote` and `promote`: take a node's leadership away, or give it back (docs/operating/slow-nodes.md). */
+/**
+ * `henge demote` and `promote`: take a node's leadership away, or give it back (docs/operating/runbooks.md#slow-nodes).
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { Henge } from '../client/index.js';

@@ -1,4 +1,4 @@
-/** `henge quota`: sets, lists and removes the memory quotas of key prefixes (docs/operating/quotas.md). */
+/** `henge quota`: sets, lists and removes the memory quotas of key prefixes (docs/operating/usage.md#quotas). */
 
 import { styleText } from 'node:util';
 import { type Command, InvalidArgumentError } from 'commander';

@@ -1,5 +1,5 @@
 /**
- * The registry's record of memory quotas (docs/operating/quotas.md). Pure. Older releases never read or write it.
+ * The registry's record of memory quotas (docs/operating/usage.md#quotas). Pure. Older releases never read or write it.
  *
  * Each node copies the whole list into its store, whose evictor applies the part for the slots that it holds. So a
  * change needs neither an epoch nor a coordinator.

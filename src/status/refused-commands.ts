@@ -21,7 +21,8 @@ interface Explanation {
 const REASONS: Readonly<Record<string, Explanation>> = {
   'not-offered': {
     text: 'not offered',
-    remedy: 'See docs/integrations/redis.md for a setting or another library. During an upgrade, finish it first.',
+    remedy:
+      'See docs/integrations/redis-libraries.md for a setting or another library. During an upgrade, finish it first.',
   },
   unknown: {
     text: 'unknown command',
@@ -34,7 +35,7 @@ const REASONS: Readonly<Record<string, Explanation>> = {
   },
   'lua-feature': {
     text: 'a script needs a part of Lua that Henge lacks, such as cmsgpack, struct or bit',
-    remedy: 'Change the script or its library: docs/integrations/redis-scripts.md lists what is missing.',
+    remedy: 'Change the script or its library: docs/integrations/redis.md#lua-scripts lists what is missing.',
   },
   'cross-slot': {
     text: 'keys in different slots',

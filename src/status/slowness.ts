@@ -1,6 +1,6 @@
 /**
  * Puts slow nodes, slow links and lagging replicas into words, for the assessment, the log and `henge demote`. Pure.
- * The nodes themselves decide what is slow (docs/internals/health.md).
+ * The nodes themselves decide what is slow (docs/internals/replication.md#health).
  *
  * All findings are warnings: scripts wait for `henge status` between restarts, and a restart may be the cure.
  */

@@ -12,7 +12,9 @@ const KEYS = Array.from({ length: 60 }, (_, index) => `key:${index}`);
 const SOON = { timeout: 30_000, interval: 20 };
 const PATIENT = { deadlineMs: 15_000, suspectAfterMs: 1_000 };
 const LONG = { timeout: 120_000 };
-/** A near cache serves a value for at most this long after its key has changed (docs/client/near-cache.md). */
+/**
+ * A near cache serves a value for at most this long after its key has changed (docs/client/channels.md#the-near-cache).
+ */
 const STALE_MS_MAX = 1_500;
 
 let cluster: TestCluster;

@@ -8,7 +8,7 @@ replicas: 3
 # as soon as that is done.
 terminationGracePeriodSeconds: 21600
 
-# Settings of the nodes by the names that a file for `henge serve --config` has; docs/operating/configuration.md has them.
+# Settings of the nodes by the names that a file for `henge serve --config` has; docs/operating/deployment.md#configuration has them.
 settings:
   # All memory of a node's store.
   memory: 1gb
@@ -16,7 +16,7 @@ settings:
   workers: 2
   # Copies of each item in a new cluster. `henge rf` changes it later.
   rf: 2
-  # false: a slow node keeps leading its slots. See docs/operating/slow-nodes.md.
+  # false: a slow node keeps leading its slots. See docs/operating/runbooks.md#slow-nodes.
   # demoteSlowNodes: true
   # `kubernetes`, or an etcd such as etcd:http://etcd:2379. Without it a release keeps its registry, and a new release
   # uses Kubernetes' API. `helm template` and Argo CD need this and `identity`: see docs/operating/kubernetes.md.
@@ -25,7 +25,7 @@ settings:
   # `loopback`: they may use plain HTTP. Without it a release keeps what it has, and `helm install` chooses `none`.
   # trustLocal: none
 
-# Memory quotas, each with `min`, `max` or both: see docs/operating/quotas.md. A change restarts no pod. For instance:
+# Memory quotas, each with `min`, `max` or both: see docs/operating/usage.md#quotas. A change restarts no pod. For instance:
 #   - { prefix: "shop:", min: 30% }
 #   - { prefix: "crawl:", max: 2gb }
 quotas: []

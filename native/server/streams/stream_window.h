@@ -22,7 +22,7 @@ namespace henge {
 class StreamWindow {
  public:
   static constexpr uint64_t MS = 1'000'000;
-  // Far below the 30 ms from which a link counts as slow (docs/internals/health.md).
+  // Far below the 30 ms from which a link counts as slow (docs/internals/replication.md#health).
   static constexpr uint64_t TARGET_NS = 8 * MS;
   // Calls wait for an urgent stream, so it only keeps the link from seeming silent.
   static constexpr uint64_t URGENT_TARGET_NS = 100 * MS;

@@ -1,5 +1,5 @@
 // The memory in which a node's workers note how the cache is used: why keys are gone, how reads ended, and which
-// requests were slow (docs/internals/usage.md).
+// requests were slow (docs/operating/usage.md).
 //
 //   | header | a Notebook for each place | recent removals | sampled removals | followed keys |
 //   | sums of samples | samples of regions | forgotten keys |

@@ -1,4 +1,4 @@
-/** Estimates whether a run's keys fit beside a cluster's data, by the rule of docs/operating/sizing.md. */
+/** Estimates whether a run's keys fit beside a cluster's data, by the rule of docs/concepts/memory.md#sizing. */
 import { planOf } from '../../bench/workload/index.js';
 import type { ClusterReport } from '../report.js';
 import { bytes } from '../terminal.js';

@@ -29,7 +29,7 @@ export interface CopierParts {
   endingOf(key: SourceKey, entry: Entry): Ending;
 }
 
-/** What an item takes besides its key and value: docs/operating/sizing.md. */
+/** What an item takes besides its key and value: docs/concepts/memory.md#sizing. */
 const ITEM_BYTES = 20;
 const TTL_BYTES = 8;
 /** Long strings and collections wait while this many of their bytes are on their way. */

@@ -4,7 +4,7 @@ import { type ClusterReport, readCluster } from '../report.js';
 import { PREFIXES } from './items.js';
 import { wireOf } from './selection.js';
 
-/** Share of a node's memory that items can use: docs/operating/sizing.md. */
+/** Share of a node's memory that items can use: docs/concepts/memory.md#sizing. */
 const USABLE = 0.9;
 
 export class Room {

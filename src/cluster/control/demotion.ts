@@ -1,6 +1,7 @@
 /**
- * Decides which members should be demoted and bypassed (docs/internals/health.md). planned.ts and coordinator.ts turn
- * that into epochs. Every node keeps these times, so a new coordinator goes on where the former one was.
+ * Decides which members should be demoted and bypassed (docs/internals/replication.md#health). planned.ts and
+ * coordinator.ts turn that into epochs. Every node keeps these times, so a new coordinator goes on where the former one
+ * was.
  */
 import { backoffMs } from '../../protocol/index.js';
 import { type Judgement, judge, type NodeJudgement, type SlowLink } from '../health/judgement.js';

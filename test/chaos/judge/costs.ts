@@ -175,7 +175,7 @@ export class Costs {
         ['protected', 'limits', 'regions'].includes(kind ?? '') && this.has('crowding', failure),
       );
     }
-    // Chunks that get no protection may be evicted before the last one is written (docs/client/large-values.md).
+    // Chunks that get no protection may be evicted before the last one is written (docs/client/values.md#large-values).
     if (code === 'OUT_OF_MEMORY')
       return this.excuses.allow('protectedFull', kind === 'large' && this.has('crowding', failure));
     // A publisher keeps to a silent node for some seconds (docs/client/channels.md).

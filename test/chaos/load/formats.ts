@@ -84,7 +84,7 @@ function objects(make: Maker): Format {
   };
 }
 
-/** About 20 KB that compress well. docs/client/near-cache.md has the limit of their age. */
+/** About 20 KB that compress well. docs/client/channels.md#the-near-cache has the limit of their age. */
 export const PAGES: Format = {
   ...objects((key, number) => ({ number, at: new Date(number), html: `<p>${key} ${number}</p>`.repeat(1_000) })),
   staleMsMax: 1_500,

@@ -1,6 +1,6 @@
 /**
- * What the cluster may do about slow nodes (docs/internals/health.md). The numbers are those of the documents, and
- * not the code's own constants. slow/story.ts demands what it must do.
+ * What the cluster may do about slow nodes (docs/internals/replication.md#health). The numbers are those of the
+ * documents, and not the code's own constants. slow/story.ts demands what it must do.
  */
 import type { EpochRecord } from '../../../src/cluster/index.js';
 import type { Complaint, Span } from './history.js';

@@ -1,6 +1,6 @@
 /**
- * The limits of the promise of tags, as docs/client/tags.md states them. An invalidated value may return in three cases
- * only:
+ * The limits of the promise of tags, as docs/client/get-or-set.md#tags states them. An invalidated value may return in
+ * three cases only:
  *
  * - **A node that is cut off answers.** The read is not at `quorum`. When it began, a node had missed the epoch that
  *   took the tag's markers from it. This is the same under `serve` and `fence`, since a fenced node answers reads.

@@ -1,7 +1,7 @@
 /**
- * An invalidated value never comes back (docs/client/tags.md): a read that began after an acknowledged invalidation
- * returns no value of that tag that was loaded before the invalidation began. With `staleFor`, a read that accepts
- * stale values may return it until that time has passed.
+ * An invalidated value never comes back (docs/client/get-or-set.md#tags): a read that began after an acknowledged
+ * invalidation returns no value of that tag that was loaded before the invalidation began. With `staleFor`, a read that
+ * accepts stale values may return it until that time has passed.
  *
  * The check knows only what callers saw, and nothing of stamps or markers. The chaos tests use it too.
  */

@@ -1,4 +1,4 @@
-/** From the readings of links to the members that are demoted (docs/internals/health.md). */
+/** From the readings of links to the members that are demoted (docs/internals/replication.md#health). */
 import { describe, expect, test } from 'vitest';
 import { Demotions } from '../../../src/cluster/control/demotion.js';
 import { judge } from '../../../src/cluster/health/judgement.js';
