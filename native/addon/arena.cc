@@ -146,6 +146,7 @@ napi_value makeArena(napi_env env, const std::shared_ptr<Memory>& memory) {
   setField(env, object, "slotsPerSegment", makeNumber(env, memory->view().geometry.slotsPerSegment));
   const uint32_t rfMax = memory->view().rowEntries / ROW_ENTRIES_A_COPY;
   setField(env, object, "rfMax", makeNumber(env, rfMax));
+  setField(env, object, "valueBytesMax", makeNumber(env, memory->valueBytesMax()));
   setField(env, object, "linksMax", makeNumber(env, memory->view().ringCount));
   setField(env, object, "origin", makeText(env, ORIGINS[static_cast<size_t>(memory->origin())]));
   setField(env, object, "incarnation", makeText(env, memory->incarnation()));
@@ -300,6 +301,7 @@ void defineArena(napi_env env, napi_value exports) {
                {"resume", open<resumeSlots>},
                {"setFence", open<memory<&Memory::setFence>>},
                {"setLeaseOverdue", open<memory<&Memory::setLeaseOverdue>>},
+               {"limitRedisValues", open<memory<&Memory::limitRedisValues>>},
                {"limitProtected", open<memory<&Memory::limitProtected>>},
                {"setQuotas", open<limitGroups>},
                {"quotas", open<groupLimits>},

@@ -70,7 +70,8 @@ Status Commits::read(const Operation& operation, size_t valueBytesMax, ItemCopy*
 }
 
 Status Commits::commit(std::vector<Change>* changes, uint8_t level, uint8_t acksNeeded) {
-  const auto isTooLarge = [&](const Change& change) { return change.operation.value.size() > view_.valueBytesMax; };
+  const uint32_t valueBytesMax = view_.redisValueBytesMax();
+  const auto isTooLarge = [&](const Change& change) { return change.operation.value.size() > valueBytesMax; };
   if (std::any_of(changes->begin(), changes->end(), isTooLarge)) return Status::TOO_LARGE;
   // A new expiry shares the fragments of the present record. It goes first, since an insertion may evict that record.
   std::partition(changes->begin(), changes->end(), isTouch);

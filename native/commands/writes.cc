@@ -227,7 +227,8 @@ Answer Writes::set(const Operation& operation, char* out) {
 }
 
 Answer Writes::put(const Operation& operation, char* out) {
-  if (operation.value.size() > view_.valueBytesMax) return answerOf(protocol::Status::TOO_LARGE);
+  const uint32_t valueBytesMax = operation.isShortcut ? view_.redisValueBytesMax() : view_.valueBytesUsual;
+  if (operation.value.size() > valueBytesMax) return answerOf(protocol::Status::TOO_LARGE);
   const KeyPlace place{operation.hash, operation.slot};
   Chain chain;
   if (!writer_.stage(place, operation.key, operation.value, true, &chain)) {
@@ -404,7 +405,7 @@ Answer Writes::appendOnce(const Operation& operation, uint32_t* regionsWanted) {
       describe(operation, *record, scratch_.get(), met);
       return false;
     }
-    if (total > view_.valueBytesMax) {
+    if (total > view_.valueBytesUsual) {
       met->status = protocol::Status::TOO_LARGE;
       return false;
     }

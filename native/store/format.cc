@@ -222,6 +222,7 @@ uint64_t View::lay(char* memory, const Constants& constants, View* view) {
   view->base = memory;
   view->header = reinterpret_cast<Header*>(memory);
   static_cast<Shape&>(*view) = constants;
+  view->valueBytesUsual = view->valueBytesMax;
   view->segmentShift = log2Of(geometry.slotsPerSegment);
   view->slotMask = static_cast<uint32_t>(slotCount) - 1;
   view->bucketsPerPage = geometry.pageBytes / static_cast<uint32_t>(sizeof(Bucket));

@@ -383,13 +383,21 @@ struct Shape {
 struct Constants : Shape {
   uint64_t magic = 0;
   uint32_t layoutVersion = LAYOUT_VERSION;
-  uint32_t valueBytesHeld = 0;  // no stored value is larger. Memory::create() sets it; older releases have padding here
   uint64_t incarnation = 0;
   char nodeName[128] = {};
 };
 
 // The kinds of Henge's own keys that have a reserve of protected memory (protection.h).
 enum class OwnKeys : uint8_t { LOCKS, TAGS, NOTES, REGION_LOG, NONE };
+
+// Constants::valueBytesMax is the limit that older releases see, and they copy a file whose limit is above theirs. So
+// it stays at `usual` until the first larger value is stored. Set at every start.
+struct alignas(CACHE_LINE) ValueLimits {
+  std::atomic<uint64_t> token;  // Header::sideToken; with any other, an older release has the arena
+  uint32_t stored;              // from other nodes
+  uint32_t usual;               // from clients of Henge's protocol
+  std::atomic<uint32_t> redis;  // from Redis clients: what every member can store
+};
 
 struct alignas(4096) Header {
   Constants constants;
@@ -443,6 +451,9 @@ struct alignas(4096) Header {
   int32_t sideDescriptor;
   std::atomic<uint32_t> doubtPages;  // as coveragePages. Zero in an arena of an older release
   std::atomic<uint64_t> filterToken;  // of the side memory whose filter is complete (forgotten_keys.h); 0: none is
+  ValueLimits valueLimits;
+
+  bool hasValueLimits() const { return sideToken != 0 && valueLimits.token.load() == sideToken; }
 };
 static_assert(sizeof(Header) == 4096, "a page");
 

@@ -146,9 +146,18 @@ void Memory::limitValues(const MemoryOptions& options) {
   Constants& constants = view_.header->constants;
   // Writers note only values that are cut into fragments.
   const uint32_t usual = std::min(std::max(options.valueBytesUsual, view_.payloadBytesMax()), options.valueBytesMax);
-  constants.valueBytesHeld = origin_ == Origin::NEW ? usual : std::max(usual, constants.valueBytesMax);
-  constants.valueBytesMax = view_.valueBytesMax = options.valueBytesMax;
-  knowsValueBytesHeld_ = true;
+  constants.valueBytesMax = origin_ == Origin::NEW ? usual : std::max(usual, constants.valueBytesMax);
+  view_.valueBytesMax = options.valueBytesMax;
+  view_.valueBytesUsual = std::min(options.valueBytesUsual, options.valueBytesMax);
+  limitRedisValues(0);
+  shareValueLimits();
+}
+
+void Memory::shareValueLimits() {
+  ValueLimits& limits = view_.header->valueLimits;
+  limits.stored = view_.valueBytesMax;
+  limits.usual = view_.valueBytesUsual;
+  limits.token.store(view_.header->sideToken);
 }
 
 bool Memory::openSide(std::unique_ptr<SideMemory> side, Failure* failure) {
@@ -275,6 +284,10 @@ std::unique_ptr<Memory> Memory::attach(const std::string& path, Failure* failure
   if (constants == nullptr || constants->layoutVersion != LAYOUT_VERSION)
     return none(failure, "NOT_AN_ARENA", path + " is not an arena of this version of Henge.");
   View::lay(memory->view_.base, *constants, &memory->view_);
+  if (View& view = memory->view_; view.header->hasValueLimits()) {
+    view.valueBytesMax = view.header->valueLimits.stored;
+    view.valueBytesUsual = view.header->valueLimits.usual;
+  }
   memory->origin_ = Origin::WARM;
   if (!memory->openSide(SideMemory::attach(*memory->view_.header), failure)) return nullptr;
   return memory;
@@ -287,6 +300,7 @@ std::unique_ptr<Memory> Memory::takeOver(const std::string& path, Failure* failu
   if (!placeIsDead(creator))
     return none(failure, "IN_USE", "The arena " + path + " is in use by the process that made it.");
   if (!memory->openSide(SideMemory::create(memory->view_.header), failure)) return nullptr;
+  memory->shareValueLimits();
   memory->isCreator_ = true;
   memory->inherit();
   // Anonymous memory is known to others by the descriptor of its creator, which is this process from here on.
@@ -304,7 +318,6 @@ void Memory::close(bool clean) {
   if (!clean) return;
   if (!reapAll()) return;
   slewClock(view_);
-  if (knowsValueBytesHeld_) view_.header->constants.valueBytesMax = view_.header->constants.valueBytesHeld;
   // Data first, then the word that vouches for it.
   if (!file_.empty() && isCreator_) msync(view_.base, view_.bytes, MS_SYNC);
   view_.header->clean.store(CLEAN, std::memory_order_release);

@@ -27,9 +27,7 @@ struct MemoryOptions {
   uint64_t hashSeed = 0; // the same on all nodes of a cluster
   uint32_t epochMax = UINT32_MAX;  // the cluster's newest: a file that was in a later one is made anew
   uint64_t usedAtMsMin = 0;  // the node's memory was in use then: a file last used before is an old copy, and made anew
-  // The limit that a cleanly closed file states, unless it has held a larger value. After a rollback, an older release
-  // with this limit then opens the file without a copy.
-  uint32_t valueBytesUsual = UINT32_MAX;
+  uint32_t valueBytesUsual = UINT32_MAX;  // a lower limit for clients (ValueLimits)
 };
 
 enum class Origin { NEW, WARM, SCRUBBED };
@@ -104,6 +102,10 @@ class Memory {
   void setLeaseOverdue(uint64_t atMs) { view_.header->leaseOverdueAtMs.store(atMs, std::memory_order_relaxed); }
   // The most bytes that clients may protect from eviction. A quarter of the memory until this is called.
   void limitProtected(uint64_t bytes) { view_.header->protectedBytesMax.store(std::min(bytes, view_.bytes / 2)); }
+  // Lets Redis clients write values above the usual limit, as far as this memory can store them.
+  void limitRedisValues(uint64_t bytes) {
+    view_.header->valueLimits.redis.store(static_cast<uint32_t>(std::min<uint64_t>(bytes, view_.valueBytesMax)));
+  }
   // Asked for every write, not once for each chunk: this process may have been suspended since the chunk began.
   bool isFenced() const;
   // The last reading of the store's clock, which shows how old the copy of a file is.
@@ -126,6 +128,7 @@ class Memory {
   Memory();
   bool openSide(std::unique_ptr<SideMemory> side, Failure* failure);
   void limitValues(const MemoryOptions& options);
+  void shareValueLimits();
   bool openFile(const MemoryOptions& options, Failure* failure);
   bool lockFile(int operation, Failure* failure);
   bool adopt(const MemoryOptions& options, Failure* failure);
@@ -143,7 +146,6 @@ class Memory {
   int fd_ = -1;
   std::string file_;
   Origin origin_ = Origin::NEW;
-  bool knowsValueBytesHeld_ = false;  // not after a take-over: the workers may have been of an older release
   bool isCreator_ = false;
 };
 

@@ -47,6 +47,12 @@ struct View : Shape {
   uint32_t pageShift = 0;             // bucket >> pageShift is the page
   uint32_t regionShift = 0;
 
+  // The largest values that clients may write (ValueLimits). Buffers must have room for valueBytesMax.
+  uint32_t valueBytesUsual = 0;
+  uint32_t redisValueBytesMax() const {
+    return std::clamp(header->valueLimits.redis.load(std::memory_order_relaxed), valueBytesUsual, valueBytesMax);
+  }
+
   // Lays the parts out over `memory`; returns the bytes before the first region. With base null it only measures.
   static uint64_t lay(char* memory, const Constants& constants, View* view);
 

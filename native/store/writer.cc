@@ -22,6 +22,16 @@ constexpr uint32_t STAGE_TRIES_MAX = 4;
 // hit reads the clock. All workers together hold back a quarter of a tick.
 constexpr uint64_t UNREPORTED_PART = 4096;
 
+// Makes the limit that older releases see cover a value (ValueLimits). False: such a release has taken the arena over
+// from this worker's daemon, and its buffers would be too short.
+bool raiseStatedLimit(const View& view, size_t valueBytes) {
+  uint32_t* const stated = &view.header->constants.valueBytesMax;
+  if (valueBytes <= __atomic_load_n(stated, __ATOMIC_RELAXED)) return true;
+  if (!view.header->hasValueLimits()) return false;
+  publish(stated, view.valueBytesMax);
+  return true;
+}
+
 }  // namespace
 
 void fill(Draft* draft, std::string_view key, std::string_view value, const Chain& chain) {
@@ -202,9 +212,7 @@ bool Writer::stageSecured(const KeyPlace& place, std::string_view key, std::stri
   *chain = Chain{0, inlineBytesOf(key, value)};
   size_t end = key.size() + value.size();
   if (end == chain->inlineBytes) return true;
-  uint32_t* const held = &view_.header->constants.valueBytesHeld;
-  if (value.size() > __atomic_load_n(held, __ATOMIC_RELAXED))
-    __atomic_store_n(held, view_.valueBytesMax, __ATOMIC_RELAXED);
+  if (!raiseStatedLimit(view_, value.size())) return false;
   new_.hold();
   while (end > chain->inlineBytes) {
     const size_t left = end - chain->inlineBytes;

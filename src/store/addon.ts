@@ -24,9 +24,9 @@ import type { NativeUsage } from './usage.js';
 export interface ArenaOptions {
   /** All the memory the arena may use, its own tables included. At least 8 MiB in production geometry. */
   readonly bytes: number;
-  /** Largest value accepted; larger than `bytes / 16` is refused with `VALUE_TOO_LARGE`. */
+  /** Largest value stored; larger than `bytes / 16` is refused with `VALUE_TOO_LARGE`. */
   readonly valueBytesMax: number;
-  /** The lower limit that a closed file states unless it has held a larger value, so that a rollback needs no copy. */
+  /** A lower limit for clients. A file states it until it holds a larger value, so that a rollback needs no copy. */
   readonly valueBytesUsual?: number;
   /** A file made for a node of another name is refused with `WRONG_NODE`, one of another number is made anew. */
   readonly nodeName: string;
@@ -422,6 +422,8 @@ export interface NativeArena extends NativeQuotas, NativeRefusedCommands {
   readonly slotsPerSegment: number;
   /** Links that all workers together can have to other nodes. */
   readonly linksMax: number;
+  /** The largest value that it stores. An arena that was taken over keeps the limit of its workers. */
+  readonly valueBytesMax: number;
   /** The highest replication factor that the arena has room for. */
   readonly rfMax: number;
   /** Installs an epoch, segment by segment under the locks. Undefined: this or a newer one is installed already. */
@@ -438,6 +440,8 @@ export interface NativeArena extends NativeQuotas, NativeRefusedCommands {
   usedAtMs(): number;
   /** Sets the most bytes that clients may protect from eviction, up to half of the memory. */
   limitProtected(bytes: number): void;
+  /** Sets the largest value of Redis clients, within `valueBytesUsual` and `valueBytesMax`. */
+  limitRedisValues(bytes: number): void;
   /** Writes are refused (NOT_READY) from this moment on the monotonic clock; 0: never. */
   setFence(deadlineMs: number): void;
   /** Whether that moment has passed. */

@@ -35,7 +35,8 @@ std::string_view refusalOfPattern(const Client& client, std::string_view pattern
 }
 
 std::string_view refusalOfMessage(const Client& client, const Node& node, const Words& words) {
-  return words[2].size() > node.worker.view().valueBytesMax ? Error::TOO_LARGE : refusalOfChannel(client, words[1]);
+  if (words[2].size() > node.worker.view().redisValueBytesMax()) return Error::TOO_LARGE;
+  return refusalOfChannel(client, words[1]);
 }
 
 bool listsChannels(const Words& words) { return isWord(words[1], "channels") || isWord(words[1], "shardchannels"); }

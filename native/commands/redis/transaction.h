@@ -46,7 +46,7 @@ class Transaction {
   uint64_t nowMs() const { return nowMs_; }
   const View& view() const { return worker_.view(); }
   uint16_t slot() const { return slot_; }
-  size_t valueBytesMax() const { return worker_.view().valueBytesMax; }
+  size_t valueBytesMax() const { return worker_.view().redisValueBytesMax(); }
   // Seeded, so clients cannot choose names that collide.
   uint64_t hash(std::string_view name) const { return worker_.view().hash(name); }
   // What the next command's reads are. A LOOK is neither a hit nor a use of the item, so that tools which go through

@@ -37,7 +37,7 @@ bool HengeChannels::run(const Request& request, const Operation& operation, bool
 // A client sends a refused message again. So no later one may pass, or it would overtake that one.
 bool HengeChannels::publish(const Request& request, const Operation& operation, bool hasExpired) {
   Connection& client = *chunk_.connection;
-  if (operation.value.size() > valueBytesMax_) {
+  if (operation.value.size() > view_.valueBytesUsual) {
     answerNow(request, Status::TOO_LARGE);
     return true;
   }
@@ -70,7 +70,7 @@ void HengeChannels::deliver(Connection& client, const Delivery& delivery) {
   if (delivery.isRepeat) return;
   const Message& message = delivery.message;
   // Another node may take larger messages. A frame beyond the limit of the HELLO would break the client's connection.
-  if (message.channel.size() + message.value.size() > size_t{valueBytesMax_} + protocol::Limit::KEY_BYTES_MAX)
+  if (message.channel.size() + message.value.size() > size_t{view_.valueBytesMax} + protocol::Limit::KEY_BYTES_MAX)
     return reportGap(client);
   if (std::exchange(serial_, delivery.serial) != delivery.serial) {
     head_.clear();

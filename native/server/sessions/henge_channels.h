@@ -12,8 +12,8 @@ class HengeChannels final : private Audience {
   // A client's LISTENs that may wait for their answers.
   static constexpr size_t LISTENS_MAX = 1'024;
 
-  HengeChannels(Chunk& chunk, Channels& channels, Outboxes& outboxes, uint32_t valueBytesMax)
-      : chunk_(chunk), channels_(channels), outboxes_(outboxes), valueBytesMax_(valueBytesMax) {}
+  HengeChannels(Chunk& chunk, Channels& channels, Outboxes& outboxes, const View& view)
+      : chunk_(chunk), channels_(channels), outboxes_(outboxes), view_(view) {}
 
   // Runs a request of the chunk's connection. False: it must wait, and the chunk ends.
   bool run(const Request& request, const Operation& operation, bool hasExpired);
@@ -34,7 +34,7 @@ class HengeChannels final : private Audience {
   Chunk& chunk_;
   Channels& channels_;
   Outboxes& outboxes_;
-  const uint32_t valueBytesMax_;
+  const View& view_;
   std::string head_;  // of the delivery with `serial_`: its frame up to the value
   uint64_t serial_ = 0;
 };

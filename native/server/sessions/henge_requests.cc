@@ -310,7 +310,9 @@ void HengeRequests::runWalk(const Request& request, const Operation& operation) 
     if (isFirst && logger_.wants(took)) logger_.log(*chunk_.connection, operation, status, took);
   };
   if (operation.opcode == Opcode::SCAN) {
-    KeyList list{keysPlace(chunk_.out), chunk_.frameBytesMax - SCAN_OVERHEAD_BYTES, request.keysWanted};
+    // The response may pass through a member that stores only values of the usual size.
+    const size_t bytesMax = std::min(chunk_.frameBytesMax, frameBytesMax(worker_.view().valueBytesUsual));
+    KeyList list{keysPlace(chunk_.out), bytesMax - SCAN_OVERHEAD_BYTES, request.keysWanted};
     const bool isForValues = (operation.flags & protocol::RequestFlag::FOR_VALUES) != 0;
     if (isForValues) list.valueBytesWanted = protocol::Limit::SCAN_VALUE_BYTES;
     list.marksWrapped = (operation.flags & protocol::RequestFlag::WANT_WRAPPER) != 0;

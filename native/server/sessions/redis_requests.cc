@@ -263,7 +263,7 @@ size_t RedisRequests::takePart(RedisState& conversation, const resp::Parsed& par
 
 // Only the first command of a batch may be left half read.
 resp::Parsed RedisRequests::parse(RedisState& conversation, std::string_view bytes, size_t index) {
-  const size_t wordBytesMax = std::max(worker_.view().valueBytesMax, protocol::Limit::KEY_BYTES_MAX);
+  const size_t wordBytesMax = std::max(worker_.view().redisValueBytesMax(), protocol::Limit::KEY_BYTES_MAX);
   const resp::Limits limits{wordBytesMax, redis::COMMAND_BYTES_MAX, !conversation.client.isAuthenticated,
                             !conversation.hasSpoken, PART_BYTES};
   resp::Progress ahead;

@@ -160,7 +160,7 @@ class Session {
                         [this](auto&&... ended) { redis_.hearFetch(ended...); },
                         [this](auto&&... batch) -> bool { return redis_.recall(batch...); }}};
   Channels channels_{connections_, outboxes_, worker_, chunk_.budget, chunk_.clock};
-  HengeChannels hengeChannels_{chunk_, channels_, outboxes_, worker_.view().valueBytesMax};
+  HengeChannels hengeChannels_{chunk_, channels_, outboxes_, worker_.view()};
   Heartbeats heartbeats_{executor_, outboxes_, chunk_.clock};
   BackPressure backPressure_{connections_, executor_.leader()};
   HengeRequests henge_{{chunk_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_,

@@ -2,7 +2,7 @@
 import type { BaseMember, TopologyRecord } from '../../cluster/index.js';
 import { loadAddon, type NativeArena } from '../../store/index.js';
 import { type Config, ConfigError } from '../config/config.js';
-import { storedBytesMaxOf } from '../config/value-limit.js';
+import { arenaValueBytesMaxOf } from '../config/value-limit.js';
 import type { Logger } from '../log/log.js';
 import { withinMemoryLimit } from './memory-limit.js';
 import { clearUnusableArena } from './unusable.js';
@@ -30,7 +30,7 @@ export async function openMemory(config: Config, membership: ArenaOwner, log: Lo
   const { current } = topology.value;
   const options = {
     bytes: config.memory,
-    valueBytesMax: storedBytesMaxOf(config),
+    valueBytesMax: arenaValueBytesMaxOf(config),
     valueBytesUsual: config.maxValue,
     nodeName: config.name,
     nodeNumber: self.number,

@@ -151,8 +151,10 @@ export type OptionName = keyof Options;
 
 /** The Redis port has defaults of its own, because its libraries were written for those of Redis. */
 export interface Config extends Options {
-  /** Without `--max-value`: the larger limit of the Redis port, and so of the store. */
+  /** Without `--max-value`: the larger limit of the Redis port. */
   readonly redisMaxValue?: number;
+  /** The same limit for values from other members, which may have a Redis port even if this node has none. */
+  readonly peerMaxValue?: number;
   /** Without `--idle-timeout`: idle Redis clients stay connected. */
   readonly keepsIdleRedis?: boolean;
 }
@@ -289,6 +291,7 @@ export function loadConfig({ flags, environment }: ConfigInput): LoadedConfig {
   const config = {
     ...parsed.data,
     ...(!chosen.has('maxValue') && { maxValue: Math.min(maxValue, largestValueIn(memory)) }),
+    ...(!chosen.has('maxValue') && { peerMaxValue: redisMaxValue }),
     ...(redis && !chosen.has('maxValue') && { redisMaxValue }),
     ...(redis && !chosen.has('idleTimeout') && { keepsIdleRedis: true }),
     ...(!chosen.has('leaseTtl') && registry.startsWith('kubernetes:') && { leaseTtl: KUBERNETES_LEASE_MS }),

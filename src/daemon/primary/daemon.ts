@@ -11,6 +11,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Henge } from '../../client/index.js';
 import {
+  AliveRecord,
   type ChangeWarning,
   type CommandAnswer,
   ControlPlane,
@@ -67,6 +68,7 @@ import { type Prober, probeMember } from '../membership/probe.js';
 import { Quotas } from '../membership/quotas.js';
 import { RenewalCheck } from '../membership/renewal-check.js';
 import { RestartCheck } from '../membership/restart-check.js';
+import { ValueGate, valueFeatureOf } from '../membership/value-gate.js';
 import { NODE_REGIONS_ENV } from '../regions/node-env.js';
 import { Regions } from '../regions/regions.js';
 import { boundedRetry } from '../registry/retry.js';
@@ -94,6 +96,7 @@ export class Daemon implements NodeState {
   readonly #quotas: Quotas;
   readonly #writeCheck: WriteCheck;
   readonly #underReplication = new UnderReplication(() => readPresent(this));
+  readonly #valueGate = new ValueGate();
   readonly #links = new SteadyLinks();
   /** At the last scrape. */
   #underReplicatedSlots = 0;
@@ -152,7 +155,7 @@ export class Daemon implements NodeState {
         rf: membership.rf,
         rfMax: arena.rfMax,
         membersMax: membersMaxFor(arena.linksMax, config.workers),
-        features: featuresOf(config),
+        features: [...featuresOf(config), valueFeatureOf(arena.valueBytesMax)],
         isFencing: config.onPartition === 'fence',
         ttlMs: config.leaseTtl,
         graceMs: config.grace,
@@ -393,6 +396,9 @@ export class Daemon implements NodeState {
     const retry = boundedRetry(log, face.health);
     const prefixes = ['config', 'members/', 'rebalance', 'leadership', 'regions', 'losses', 'quotas'];
     this.#plane.load((await retry(() => Promise.all(prefixes.map((prefix) => registry.list(prefix))))).flat());
+    // The workers serve before the watch begins.
+    const alive = await retry(() => registry.list('alive/'));
+    this.#gateValues(alive.flatMap(({ value }) => AliveRecord.safeParse(value).data ?? []));
     this.#losses.noticeStart(this.topology, arena);
     await orphans?.drain(arena, config.workers);
     this.#ports = await this.#supervisor.start();
@@ -492,9 +498,17 @@ export class Daemon implements NodeState {
     });
   }
 
+  get #others(): TopologyView['members'] {
+    return this.#adopted.members.filter(({ name }) => name !== this.parts.config.name);
+  }
+
+  #gateValues(alive: Iterable<AliveRecord>): void {
+    this.parts.arena.limitRedisValues(this.#valueGate.limitFor(this.#others, alive));
+  }
+
   #gateFeatures(): void {
-    const others = this.#adopted.members.filter(({ name }) => name !== this.parts.config.name);
-    const lacking = lackingMembers(others, this.#plane.alive, this.#lacking);
+    this.#gateValues(this.#plane.alive.values());
+    const lacking = lackingMembers(this.#others, this.#plane.alive, this.#lacking);
     if (isDeepStrictEqual(lacking, this.#lacking)) return;
     this.#lacking = lacking;
     this.#supervisor.tell({ lacking });

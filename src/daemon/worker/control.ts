@@ -39,7 +39,7 @@ import { clusterIdOf } from '../auth/peer-dial.js';
 import { checkPeer, peerChallenge } from '../auth/peer-secret.js';
 import type { Rights } from '../auth/rights.js';
 import type { Entitled } from '../auth/roles.js';
-import { storedBytesMaxOf } from '../config/value-limit.js';
+import { arenaValueBytesMaxOf, storedBytesMaxOf } from '../config/value-limit.js';
 import type { WorkerBoot } from '../ipc/messages.js';
 import { Inventory } from './inventory.js';
 import { LargeSlotFinder } from './large-slots.js';
@@ -254,7 +254,7 @@ export class Control {
       nodeNumber: self.number,
       epoch: this.arena.epoch(),
       valueBytesMax: config.maxValue,
-      frameBytesMax: REQUEST_HEADER_BYTES + Limit.EXTRAS_BYTES_MAX + Limit.KEY_BYTES_MAX + storedBytesMaxOf(config),
+      frameBytesMax: REQUEST_HEADER_BYTES + Limit.EXTRAS_BYTES_MAX + Limit.KEY_BYTES_MAX + arenaValueBytesMaxOf(config),
     });
   }
 
@@ -271,7 +271,8 @@ export class Control {
       uptimeMs: Math.round(monotonicMs() - startedAtMs),
       rebalanceBytesPerSecond: config.rebalanceRate,
       isValueLimitRaised: storedBytesMaxOf(config) > config.maxValue,
-      storedValueBytesMax: storedBytesMaxOf(config),
+      acceptedValueBytesMax: config.maxValue,
+      storedValueBytesMax: this.arena.valueBytesMax,
       reasons: this.health.reasons.map(({ text }) => text),
       warnings: this.health.warnings.map(({ text }) => text),
       usersFingerprint: this.health.usersFingerprint,
