@@ -15,6 +15,11 @@ namespace {
 constexpr float PINNED = std::numeric_limits<float>::infinity();
 // Regions that are sampled anew if no victim above a maximum is found. With one, a group hid 3 % of the memory.
 constexpr uint32_t DOUBTED = 4;
+// A store with fewer regions for each worker is cramped: they would hold over a sixth of it. Protected copies may take
+// 60 %, the index a tenth, and the largest value with its predecessor a seventh.
+constexpr uint32_t REGIONS_PER_WORKER_MIN = 24;
+// So many workers fit into the smallest arena of a node.
+constexpr uint32_t FEW_WORKERS = 4;
 using Circle = Eligibility::Circle;
 
 }  // namespace
@@ -30,6 +35,20 @@ bool Evictor::run(uint64_t nowMs) {
 }
 
 bool Evictor::step(uint32_t records, uint64_t nowMs) {
+  bool hasFreed = advance(records, nowMs);
+  while (isCramped_ && phase_ != Phase::IDLE) hasFreed = advance(records, nowMs);
+  return hasFreed;
+}
+
+void Evictor::reviewWorkers() {
+  if (view_.regionCount >= PLACES_MAX * REGIONS_PER_WORKER_MIN) return;
+  uint32_t workers = 0;
+  for (uint32_t i = 1; i < PLACES_MAX; i++) workers += view_.places[i].pid.load(std::memory_order_relaxed) != 0;
+  isCramped_ = workers > FEW_WORKERS && view_.regionCount < workers * REGIONS_PER_WORKER_MIN;
+  if (isCramped_) kept_.close();
+}
+
+bool Evictor::advance(uint32_t records, uint64_t nowMs) {
   switch (phase_) {
     case Phase::IDLE:
       chooseVictim(nowMs);
@@ -193,6 +212,7 @@ uint32_t Evictor::cheapestRegion(bool isOfExcess, uint64_t nowMs) {
 
 bool Evictor::chooseVictim(uint64_t nowMs) {
   if (spare_ == NO_REGION) keepAsSpare(Pool(view_).claim(LOG_KEPT, locker_.place(), 0));
+  reviewWorkers();
   relearnIfDue();
   eligibility_.review(false, nowMs);
   standIn_.review();
@@ -353,6 +373,7 @@ void Evictor::dropForRoom(Index* index, const Entry& entry, const KeyPlace& plac
 // Protected items stay long, like those that are used.
 Log& Evictor::logFor(const Record& record) {
   if (spareLog_ != nullptr) return *spareLog_;
+  if (isCramped_ && !new_.isHolding()) return new_;
   return Learner::isNew(record.head()->heat) && !record.isProtected() ? new_ : kept_;
 }
 

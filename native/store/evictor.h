@@ -9,6 +9,9 @@
 // pinned items is put back. If that happens many times in a row, young items lose their pin for one victim: eviction
 // always makes progress. Quotas pin whole groups of keys (eligibility.h), and a stand-in its newest items
 // (stand_in.h). Both give way likewise.
+//
+// Between requests a worker holds up to four regions that no other can evict: two logs, the spare and a victim. In a
+// *cramped* store that would leave no room for a large value, so it keeps one log, and ends each victim in one step.
 #pragma once
 
 #include <optional>
@@ -74,6 +77,8 @@ class Evictor {
     uint32_t count = 0;
   };
 
+  bool advance(uint32_t records, uint64_t nowMs);
+  void reviewWorkers();
   bool chooseVictim(uint64_t nowMs);
   uint32_t findVictim(uint64_t nowMs);
   uint32_t emptiestRegion() const;
@@ -123,6 +128,7 @@ class Evictor {
   bool isLeftOver_ = false;   // the victim has a pinned item that found no room
   uint32_t putBack_ = 0;      // victims in a row
   uint32_t lean_ = 0;         // likewise
+  bool isCramped_ = false;
   uint32_t spare_ = NO_REGION;
   Log* spareLog_ = nullptr;   // the log that took the spare region; the victim's other survivors go there too
   uint64_t random_;

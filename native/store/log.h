@@ -53,6 +53,7 @@ class Log {
   }
   // While held, filled regions stay open, and so cannot be evicted: they hold fragments that nothing points to yet.
   void hold() { isHolding_ = true; }
+  bool isHolding() const { return isHolding_; }
   void unhold() {
     isHolding_ = false;
     for (const uint32_t region : held_) Pool(view_).seal(region);

@@ -17,7 +17,7 @@ constexpr uint32_t HIGH_WATER = RESERVE + 2;
 // Enough for so many free regions. An eviction frees a part of a region at least; half of that may be lost again at
 // the ends of regions that large survivors are copied to, and another worker may take what was freed.
 uint32_t evictionsFor(uint32_t regions) { return 3 * Evictor::GAIN_PART_MIN * regions; }
-constexpr uint32_t STAGE_TRIES_MAX = 4;
+constexpr uint32_t STAGE_TRIES_MAX = PLACES_MAX;  // each other worker may be faster once
 // A worker moves the learner's clock when it has written this part of the regions, and not more often, since every
 // hit reads the clock. All workers together hold back a quarter of a tick.
 constexpr uint64_t UNREPORTED_PART = 4096;
@@ -160,13 +160,15 @@ bool Writer::makeRoom(uint32_t bytes, bool mayEvict) {
 }
 
 bool Writer::makeRoomForMany(size_t bytes) {
-  return bytes <= view_.payloadBytesMax() ? makeRoom(static_cast<uint32_t>(bytes)) : makeFree(regionsFor(bytes));
+  const auto regions = static_cast<uint32_t>(bytes / view_.payloadBytesMax() / 3) + 1;  // three records fill a region
+  return bytes <= view_.payloadBytesMax() ? makeRoom(static_cast<uint32_t>(bytes)) : makeFree(regions);
 }
 
 bool Writer::makeFree(uint32_t regions, bool mayEvict) {
   for (uint32_t tries = 0; estimateFree(view_) < regions + RESERVE; tries++) {
     if (!mayEvict && !evictor_.canCompact()) return false;
-    if (tries >= evictionsFor(regions + RESERVE) || !evictor_.run(nowMs_)) return false;
+    // Fragments may take the reserve if nothing else can be freed.
+    if (tries >= evictionsFor(regions + RESERVE) || !evictor_.run(nowMs_)) return estimateFree(view_) >= regions;
   }
   return true;
 }
@@ -176,8 +178,9 @@ void Writer::pace() {
   if (Pool(view_).freeHint() < HIGH_WATER) evictor_.step(8, nowMs_);
 }
 
+// Fragments fill a region to its end: four of the largest fit.
 uint32_t Writer::regionsFor(size_t payloadBytes) const {
-  return static_cast<uint32_t>(payloadBytes / view_.payloadBytesMax() / 3) + 1;  // three pieces fill a region
+  return static_cast<uint32_t>(payloadBytes / view_.payloadBytesMax() / 4) + 1;
 }
 
 // How much of key and value is to stand in the record itself: all, unless that is too much for one record, or the end

@@ -42,17 +42,20 @@ void checkAll(World& store, uint32_t count) {
 }
 
 TEST("protected items outlive any other writes, which all succeed, with the largest share and many workers") {
-  for (const uint32_t workers : {1u, 8u}) {
+  for (const uint32_t workers : {1u, 4u, 8u, 15u}) {
     Crowded store(8 * MIB, workers);
     store.memory->limitProtected(4 * MIB);
     const uint32_t count = fillShare(store, [&] { store.traffic(3'000); });
     CHECK(protectedBytes(store) > 4 * MIB - 71'000 && protectedBytes(store) <= 4 * MIB);
     store.traffic(24 * MIB);
     checkAll(store, count);
-    // Each worker holds up to four of the 109 regions, so eight leave no room for the largest value
-    // (docs/reference/limits.md).
-    const uint32_t largeBytes = store.options.valueBytesMax / (workers == 1 ? 1 : 2);
-    CHECK(store.set("large", std::string(largeBytes, 'v')).status == Status::OK);
+    const std::string large(store.options.valueBytesMax, 'v');
+    for (uint32_t i = 0; i < 20; i++) {
+      CHECK(store.set("large" + std::to_string(i % 3), large).status == Status::OK);
+      CHECK(store.get("large" + std::to_string(i % 3)) == large);
+      if (i % 2 == 0) store.traffic(MIB / 4);
+    }
+    checkAll(store, count);
     CHECK(store.memory->stats().protectionsLost == 0);
   }
 }
