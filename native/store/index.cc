@@ -27,6 +27,11 @@ constexpr uint32_t FREE_REGIONS_TIGHT = 8;
 constexpr uint32_t HOMES_PER_STEP = 8;
 // Free regions that a growing index leaves to eviction, which needs room for the items that it keeps.
 constexpr uint32_t FREE_REGIONS_SPARED = 2;
+// Load factor below which an index is halved, and the load of the smaller size at which it turns round.
+constexpr uint32_t SPARSE_PERCENT = 30;
+constexpr uint32_t SHRUNK_PERCENT_MAX = 75;
+// Giving up so many pages takes about as long as moving HOMES_PER_STEP homes.
+constexpr uint32_t PAGES_PER_STEP = 64;
 // One new shape makes room unless the index is tiny. Only keys with equal hashes can use up all tries.
 constexpr uint32_t RESHAPES_MAX = 8;
 
@@ -67,13 +72,29 @@ Bucket* Index::bucket(uint32_t number) const {
   return reinterpret_cast<Bucket*>(view_.at(page)) + (number & (view_.bucketsPerPage - 1));
 }
 
+// bucket() without the lock. A directory may have been freed meanwhile and hold any bytes, so each offset is checked.
+const Bucket* Index::peekBucket(uint32_t number) const {
+  const auto follow = [this](const void* word, uint64_t at, uint64_t bytes) -> const void* {
+    const uint32_t offset = word == nullptr ? 0 : __atomic_load_n(static_cast<const uint32_t*>(word), __ATOMIC_RELAXED);
+    const uint64_t start = (uint64_t{offset} << view_.granuleShift) + at * bytes;
+    return offset != 0 && start + bytes <= view_.regionArea() ? view_.regions + start : nullptr;
+  };
+  const uint32_t page = number >> view_.pageShift;
+  const void* word = &segment_.direct[page % DIRECT_PAGES];
+  if (page >= DIRECT_PAGES) {
+    word = follow(&segment_.directories, (page - DIRECT_PAGES) / DIRECTORY_PAGES, sizeof(uint32_t));
+    word = follow(word, (page - DIRECT_PAGES) % DIRECTORY_PAGES, sizeof(uint32_t));
+  }
+  return static_cast<const Bucket*>(follow(word, number & (view_.bucketsPerPage - 1), sizeof(Bucket)));
+}
+
 // Where the index notes the offset of a page, as pageAt() reads it. nullptr: there is no room for that.
 uint32_t* Index::pageWord(uint32_t pageNumber) {
   if (pageNumber < DIRECT_PAGES) return &segment_.direct[pageNumber];
   const uint32_t beyond = pageNumber - DIRECT_PAGES;
   if (beyond / DIRECTORY_PAGES >= view_.directoriesMax) return nullptr;
   const auto makeOffsets = [&](uint32_t* offset, uint32_t count) {
-    if (*offset == 0) *offset = Pool(view_).newPage(count * static_cast<uint32_t>(sizeof(uint32_t)), place_);
+    if (*offset == 0) *offset = Pool(view_).newMovablePage(count * static_cast<uint32_t>(sizeof(uint32_t)), place_);
     return *offset != 0;
   };
   if (!makeOffsets(&segment_.directories, view_.directoriesMax)) return nullptr;
@@ -85,14 +106,15 @@ bool Index::addPage() {
   uint32_t* page = pageWord(segment_.pages);
   if (page == nullptr) return false;
   // A process that died before it counted a new page has left it there.
-  if (*page == 0) *page = Pool(view_).newPage(view_.geometry.pageBytes, place_);
+  if (*page == 0) *page = Pool(view_).newMovablePage(view_.geometry.pageBytes, place_);
   if (*page == 0) return false;
   segment_.pages++;
   return true;
 }
 
 void Index::begin(uint64_t seed) {
-  addPage();
+  segment_.direct[0] = Pool(view_).newPage(view_.geometry.pageBytes, place_);
+  segment_.pages = 1;
   segment_.order = orderAfter(0, seed);
   segment_.buckets = view_.bucketsPerPage;
 }
@@ -117,10 +139,11 @@ Entry Index::findWhere(uint64_t hash, uint16_t slot, Matches matches) const {
 
 void Index::prefetchOverflow(uint64_t hash, uint16_t tag) const {
   const Home home = homeOf(hash);
-  const uint32_t strides = bucket(home.number)->strides;
+  const Bucket* own = peekBucket(home.number);
+  const uint32_t strides = own == nullptr ? 0 : own->strides;
   for (uint32_t i = 0; i < STRIDES_ALLOWED; i++) {
     const uint32_t stride = strideIndex(tag, i);
-    if ((strides >> stride & 1) != 0) __builtin_prefetch(bucket(displaced(home, stride)));
+    if ((strides >> stride & 1) != 0) __builtin_prefetch(peekBucket(displaced(home, stride)));
   }
 }
 
@@ -307,6 +330,7 @@ bool Index::isFull() const {
 }
 
 void Index::growStep() {
+  if (isShrinking()) return;
   if (segment_.bucketsOld == 0 && isFull()) beginGrowth();
   for (uint32_t i = 0; i < HOMES_PER_STEP && segment_.bucketsOld != 0; i++) {
     if (!moveHome(segment_.frontier - 1)) rebuild();
@@ -336,25 +360,30 @@ void Index::beginGrowth() {
 // Moves all entries of an old home to their homes by the new size, which are never below it. False: an entry found no
 // room, and is out of reach until the index is rebuilt.
 bool Index::moveHome(uint32_t home) {
-  const uint32_t oldSize = segment_.bucketsOld;
   HomeBuckets buckets;
-  buckets.add(*this, Home{home, oldSize});
+  buckets.add(*this, Home{home, segment_.bucketsOld});
+  bucket(home)->strides = 0;
+  // From here on homeOf() uses the new size for these entries. If the process dies before all are moved, a scrub
+  // repairs the index.
+  publish(&segment_.frontier, home);
+  return moveEntries(buckets, home);
+}
+
+// Moves the entries of a home of the smaller size, which the frontier has just passed, out of these buckets.
+bool Index::moveEntries(const HomeBuckets& buckets, uint32_t oldHome) {
+  const uint32_t oldSize = segment_.bucketsOld;
   for (const HomeBuckets::Reached& reached : buckets) {
     for (uint32_t at = 0; at < ENTRIES; at++) {
       if (reached.mayHave(at)) __builtin_prefetch(view_.at(reached.bucket->offset[at]));
     }
   }
-  bucket(home)->strides = 0;
-  // From here on homeOf() uses the new size for these entries. If the process dies before all are moved, a scrub
-  // repairs the index.
-  publish(&segment_.frontier, home);
   for (const HomeBuckets::Reached& reached : buckets) {
     Bucket* here = reached.bucket;
     for (uint32_t at = 0; at < ENTRIES; at++) {
       if (!reached.mayHave(at)) continue;
       const uint32_t offset = here->offset[at];
       const uint64_t hash = hashOfRecord(view_, offset);
-      if (static_cast<uint32_t>(uint64_t{rankOf(hash)} * oldSize >> 32) != home) continue;
+      if (static_cast<uint32_t>(uint64_t{rankOf(hash)} * oldSize >> 32) != oldHome) continue;
       const uint16_t tag = here->tag[at];
       if (bucket(homeOf(hash).number) == here) continue;
       if (insertEntry(hash, tag, offset)) {
@@ -365,6 +394,70 @@ bool Index::moveHome(uint32_t home) {
     }
   }
   return true;
+}
+
+// At half the size or more, a home has the ranks of at most three larger ones, which HomeBuckets has room for.
+bool Index::isShrinking() const {
+  const uint64_t smaller = segment_.bucketsOld;
+  return 2 * smaller >= segment_.buckets && uint64_t{segment_.entries} * 100 < smaller * ENTRIES * SHRUNK_PERCENT_MAX;
+}
+
+bool Index::isOversized() const {
+  if (segment_.bucketsOld != 0) return isShrinking();
+  return segment_.pages > segment_.buckets >> view_.pageShift || (segment_.pages > 1 && !isLoadedTo(SPARSE_PERCENT));
+}
+
+void Index::shrinkStep() {
+  if (!isOversized()) return;
+  if (segment_.bucketsOld == 0) {
+    const uint32_t used = segment_.buckets >> view_.pageShift;
+    if (segment_.pages > used) {
+      for (uint32_t i = 0; i < PAGES_PER_STEP && segment_.pages > used; i++) dropLastPage();
+      return;
+    }
+    publish(&segment_.frontier, 0);
+    publish(&segment_.bucketsOld, (used + 1) / 2 << view_.pageShift);
+  }
+  for (uint32_t i = 0; i < HOMES_PER_STEP && segment_.frontier < segment_.bucketsOld; i++) {
+    if (!moveHomeBack(segment_.frontier)) return rebuild();
+  }
+  if (segment_.frontier < segment_.bucketsOld) return;
+  publish(&segment_.buckets, segment_.bucketsOld);
+  publish(&segment_.bucketsOld, 0);
+}
+
+// The reverse of moveHome().
+bool Index::moveHomeBack(uint32_t home) {
+  const uint64_t size = segment_.buckets;
+  HomeBuckets buckets;
+  for (uint64_t from = home * size / segment_.bucketsOld; from * segment_.bucketsOld < (home + 1) * size; from++)
+    buckets.add(*this, Home{static_cast<uint32_t>(from), segment_.buckets});
+  bucket(home)->strides = 0;
+  publish(&segment_.frontier, home + 1);
+  return moveEntries(buckets, home);
+}
+
+// Only the last directory is given up, and only if it is empty: the directories have no holes.
+void Index::dropLastPage() {
+  const uint32_t last = segment_.pages - 1;
+  publish(&segment_.pages, last);
+  dropPage(pageWord(last), view_.geometry.pageBytes);
+  if (last < DIRECT_PAGES || (last - DIRECT_PAGES) % DIRECTORY_PAGES != 0) return;
+  const uint32_t number = (last - DIRECT_PAGES) / DIRECTORY_PAGES;
+  uint32_t* directories = offsetsAt(segment_.directories);
+  const uint32_t* pages = offsetsAt(directories[number]);
+  if (number + 1 < view_.directoriesMax && directories[number + 1] != 0) return;
+  if (std::any_of(pages, pages + DIRECTORY_PAGES, [](uint32_t page) { return page != 0; })) return;
+  dropPage(&directories[number], DIRECTORY_PAGES * sizeof(uint32_t));
+  if (directories[0] == 0) dropPage(&segment_.directories, view_.directoriesMax * uint32_t{sizeof(uint32_t)});
+}
+
+// A page that an older release has made lies among tables that cannot move. It stays for the next growth.
+void Index::dropPage(uint32_t* word, uint32_t bytes) {
+  const uint32_t offset = *word;
+  if (!Pool::isMovable(view_.regionStates[view_.regionOf(offset)].load())) return;
+  publish(word, 0);
+  Pool(view_).dropMovablePage(offset, bytes);
 }
 
 // Evicts an item that the index has no room for.

@@ -14,6 +14,9 @@
 // `frontier`. Homes below the frontier still follow the old size, `bucketsOld`. A larger size never lowers a home, so
 // entries only move up, into buckets that were thinned out before.
 //
+// It shrinks through the same states in reverse: `bucketsOld` becomes half the size, and the frontier rises. Only the
+// load tells the direction, so an index may turn round at any step, and an older release just lets it grow back.
+//
 // One store of its offset publishes an entry, and one removes it. The index also counts items and bytes.
 #pragma once
 
@@ -46,6 +49,8 @@ struct Home {
   uint32_t size;  // of the index it follows
 };
 
+class HomeBuckets;
+
 class Index {
  public:
   Index(View& view, uint32_t segment, uint32_t place)
@@ -70,11 +75,7 @@ class Index {
   Entry findTombstone(uint64_t hash, uint16_t slot) const;
 
   // The bucket where a search begins, to be prefetched before the lock is taken. nullptr: the index is being changed.
-  const Bucket* homeBucket(uint64_t hash) const {
-    const uint32_t home = homeOf(hash).number;
-    const uint32_t page = pageAt(home >> view_.pageShift);
-    return view_.inRegions(page) ? bucket(home) : nullptr;
-  }
+  const Bucket* homeBucket(uint64_t hash) const { return peekBucket(homeOf(hash).number); }
 
   // Prefetches the buckets that a search reads after that one.
   void prefetchOverflow(uint64_t hash, uint16_t tag) const;
@@ -93,6 +94,10 @@ class Index {
 
   // Moves a few homes if the index is growing, or begins to grow it if it is too full. Called after insertions.
   void growStep();
+  // Whether shrinkStep() has work. Without the lock this is a hint.
+  bool isOversized() const;
+  // Moves a few homes to the smaller size, or gives up a few pages beyond it.
+  void shrinkStep();
 
   Bucket* bucket(uint32_t number) const;
   void prefetchRecords(const Bucket* bucket) const {
@@ -167,6 +172,12 @@ class Index {
   bool isFull() const;
   void beginGrowth();
   bool moveHome(uint32_t home);
+  bool moveEntries(const HomeBuckets& buckets, uint32_t oldHome);
+  bool isShrinking() const;
+  bool moveHomeBack(uint32_t home);
+  void dropLastPage();
+  void dropPage(uint32_t* word, uint32_t bytes);
+  const Bucket* peekBucket(uint32_t number) const;
 
   View& view_;
   uint32_t number_;

@@ -50,7 +50,7 @@ struct alignas(CACHE_LINE) Segment {
   uint32_t entries;            // places taken in the index
   uint64_t clock;              // hybrid time of the last version stamped here
   uint32_t buckets;            // size of the index, and
-  uint32_t bucketsOld;         // while it grows, the size it grows from (else 0);
+  uint32_t bucketsOld;         // while it grows or shrinks, the smaller size (else 0);
   uint32_t frontier;           // homes of the old size at or above it have moved to the new one
   uint32_t pages;
   uint32_t items;
@@ -451,6 +451,7 @@ struct alignas(4096) Header {
   int32_t sideDescriptor;
   std::atomic<uint32_t> doubtPages;  // as coveragePages. Zero in an arena of an older release
   std::atomic<uint64_t> filterToken;  // of the side memory whose filter is complete (forgotten_keys.h); 0: none is
+  std::atomic<uint64_t> movableCursor;  // as pageCursor, for movable pages (pool.h). Older releases leave it alone
   ValueLimits valueLimits;
 
   bool hasValueLimits() const { return sideToken != 0 && valueLimits.token.load() == sideToken; }

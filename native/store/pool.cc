@@ -123,25 +123,32 @@ bool Pool::hasDead(uint32_t bytesMin) const {
 }
 
 // A process that dies before the cursor leads to its new region costs the store that region.
-bool Pool::openIndexRegion(uint64_t cursor, uint32_t place) {
+bool Pool::openIndexRegion(uint64_t cursor, uint32_t place, bool isMovable) {
   const uint32_t region = claim(LOG_NEW, place, 0);
   if (region == NO_REGION) return false;
-  set(region, RegionKind::INDEX, 0, NO_OWNER, 0);
+  if (isMovable) set(region, RegionKind::INDEX, LOG_KEPT, NO_OWNER, view_.header->regionSequence.fetch_add(1));
+  else set(region, RegionKind::INDEX, 0, NO_OWNER, 0);
   const uint64_t first = static_cast<uint64_t>(region) << 32 | CACHE_LINE;
-  if (!view_.header->pageCursor.compare_exchange_strong(cursor, first)) release(region);
+  if (!cursorOf(isMovable).compare_exchange_strong(cursor, first)) release(region);
   return true;
 }
 
-uint32_t Pool::newPage(uint32_t wanted, uint32_t place) {
+// In between it is an empty log of the caller's, which is sealed and evicted after a death.
+void Pool::releaseMovable(uint32_t region, uint64_t state, uint32_t place) {
+  const uint64_t owned = RegionState::make(RegionKind::OPEN, LOG_NEW, place, 0);
+  if (view_.regionStates[region].compare_exchange_strong(state, owned)) release(region);
+}
+
+uint32_t Pool::cutPage(uint32_t wanted, uint32_t place, bool isMovable) {
   const uint32_t bytes = (wanted + CACHE_LINE - 1) & ~(CACHE_LINE - 1);
   if (bytes > view_.geometry.regionBytes - CACHE_LINE) return 0;
-  uint64_t cursor = view_.header->pageCursor.load(std::memory_order_acquire);
+  uint64_t cursor = cursorOf(isMovable).load(std::memory_order_acquire);
   for (;;) {
     const auto at = static_cast<uint32_t>(cursor);
     if (cursor == 0 || bytes > view_.geometry.regionBytes - at) {
-      if (!openIndexRegion(cursor, place)) return 0;
-      cursor = view_.header->pageCursor.load(std::memory_order_acquire);
-    } else if (view_.header->pageCursor.compare_exchange_weak(cursor, cursor + bytes)) {
+      if (!openIndexRegion(cursor, place, isMovable)) return 0;
+      cursor = cursorOf(isMovable).load(std::memory_order_acquire);
+    } else if (cursorOf(isMovable).compare_exchange_weak(cursor, cursor + bytes)) {
       char* page = view_.region(static_cast<uint32_t>(cursor >> 32)) + at;
       memset(page, 0, bytes);
       return view_.offsetOf(page);

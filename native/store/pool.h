@@ -3,7 +3,10 @@
 // words are read.
 //
 //   FREE --claim--> OPEN (a worker's log) --seal--> SEALED --evict--> EVICTING --release--> FREE
-//     \--newPage--> INDEX (cut into pages and other tables, never given back)
+//     \--newPage--> INDEX (cut into tables, never given back)
+//     \--newMovablePage--> INDEX (cut into pages of indexes) --releaseMovable--> FREE
+//
+// A region of movable pages has the bit of LOG_KEPT, which older releases ignore there (index_shrinker.h).
 #pragma once
 
 #include "view.h"
@@ -44,14 +47,29 @@ class Pool {
 
   // Room for a table that the store begins to need, zeroed, as a record offset; 0: there is none. It is never given
   // back.
-  uint32_t newPage(uint32_t bytes, uint32_t place);
+  uint32_t newPage(uint32_t bytes, uint32_t place) { return cutPage(bytes, place, false); }
+  // The same for a part of an index, which must point to it before its segment is unlocked.
+  uint32_t newMovablePage(uint32_t bytes, uint32_t place) { return cutPage(bytes, place, true); }
+  static bool isMovable(uint64_t state) {
+    return RegionState::kind(state) == RegionKind::INDEX && RegionState::log(state) == LOG_KEPT;
+  }
+  // Counts a movable page as dead bytes of its region.
+  void dropMovablePage(uint32_t offset, uint32_t bytes) {
+    __atomic_fetch_add(&view_.regionDead[view_.regionOf(offset)], bytes, __ATOMIC_RELEASE);
+  }
+  // Frees a region that no index points into, unless it has left this state: another worker may have been faster.
+  void releaseMovable(uint32_t region, uint64_t state, uint32_t place);
 
  private:
   RegionKind kindOf(uint32_t region) const {
     return RegionState::kind(view_.regionStates[region].load(std::memory_order_acquire));
   }
   uint32_t findFree() const;
-  bool openIndexRegion(uint64_t cursor, uint32_t place);
+  std::atomic<uint64_t>& cursorOf(bool isMovable) const {
+    return isMovable ? view_.header->movableCursor : view_.header->pageCursor;
+  }
+  bool openIndexRegion(uint64_t cursor, uint32_t place, bool isMovable);
+  uint32_t cutPage(uint32_t bytes, uint32_t place, bool isMovable);
   void set(uint32_t region, RegionKind kind, uint32_t log, uint32_t place, uint64_t sequence) {
     view_.regionStates[region].store(RegionState::make(kind, log, place, sequence), std::memory_order_release);
   }

@@ -267,6 +267,7 @@ void Store::tick() {
   sweep();
   for (uint32_t i = 0; i < CLEAR_STEPS_PER_TICK && clears_.hasUnswept(); i++) sweepCleared();
   writer_.tick();
+  shrinker_.tick();
 }
 
 // Removes expired items from the next part of the store. Goes on at once where at least an eighth of the entries had

@@ -11,6 +11,7 @@
 #include "clear_marks.h"
 #include "coverage.h"
 #include "events.h"
+#include "index_shrinker.h"
 #include "memory.h"
 #include "usage/side_memory.h"
 #include "writer.h"
@@ -50,7 +51,7 @@ class Store {
   uint64_t chunkMs() const { return nowMs_; }
   // Computes slot and hash of up to 16 operations, and prefetches the memory they will touch.
   void prepare(Operation* operations, size_t count);
-  // Background work of about a millisecond: expiry, eviction ahead of need, the clock.
+  // Background work of about a millisecond: expiry, eviction ahead of need, shrinking of indexes, the clock.
   void tick();
   // One step of removing the items that clear marks cover: about half a millisecond.
   void sweepCleared();
@@ -113,6 +114,7 @@ class Store {
   uint64_t nowMs_ = 0;
   Locker locker_;
   Writer writer_;
+  IndexShrinker shrinker_{view_, locker_, writer_};
   Events events_;
   ClearMarks clears_;
   uint64_t random_;

@@ -1,7 +1,7 @@
 // The walk through a segment's items, on which scans, clears, sweeps and catch-up are built. It goes by rank, and locks
 // the segment for a few homes at a time (index.h). A cursor is a rank and the low byte of the index's order. It stays
-// valid when the index grows; under another order the segment's walk begins again. So an item that is present
-// throughout the walk is met at least once.
+// valid when the index grows or shrinks; under another order the segment's walk begins again. So an item that is
+// present throughout the walk is met at least once.
 #pragma once
 
 #include <algorithm>
