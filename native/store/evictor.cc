@@ -373,7 +373,7 @@ void Evictor::dropForRoom(Index* index, const Entry& entry, const KeyPlace& plac
 // Protected items stay long, like those that are used.
 Log& Evictor::logFor(const Record& record) {
   if (spareLog_ != nullptr) return *spareLog_;
-  if (isCramped_ && !new_.isHolding()) return new_;
+  if (isCramped_) return new_;
   return Learner::isNew(record.head()->heat) && !record.isProtected() ? new_ : kept_;
 }
 

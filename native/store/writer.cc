@@ -165,9 +165,11 @@ bool Writer::makeRoomForMany(size_t bytes) {
 }
 
 bool Writer::makeFree(uint32_t regions, bool mayEvict) {
+  uint32_t triesForReserve = 0;
   for (uint32_t tries = 0; estimateFree(view_) < regions + RESERVE; tries++) {
     if (!mayEvict && !evictor_.canCompact()) return false;
-    // Fragments may take the reserve if nothing else can be freed.
+    // Fragments may take the reserve if next to nothing else can be freed.
+    if (estimateFree(view_) >= regions && ++triesForReserve > evictionsFor(1)) return true;
     if (tries >= evictionsFor(regions + RESERVE) || !evictor_.run(nowMs_)) return estimateFree(view_) >= regions;
   }
   return true;
@@ -202,10 +204,12 @@ uint32_t Writer::inlineBytesOf(std::string_view key, std::string_view value) con
 bool Writer::stage(const KeyPlace& place, std::string_view key, std::string_view value, bool mayEvict, Chain* chain) {
   if (!isLarge(key.size(), value.size())) return stageSecured(place, key, value, chain);
   const uint32_t regions = regionsFor(key.size() + value.size());
+  const bool hasEarlierPieces = new_.isHolding();
   // Another worker may take what was secured.
   for (uint32_t tries = 0; tries < STAGE_TRIES_MAX; tries++) {
     if (!makeFree(regions, mayEvict)) return false;
     if (stageSecured(place, key, value, chain)) return true;
+    if (!hasEarlierPieces) new_.unhold();  // the next try needs the regions that this one has filled in vain
   }
   return false;
 }
