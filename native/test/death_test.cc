@@ -259,6 +259,36 @@ TEST("a death at any store while an index grows loses nothing") {
   CHECK(view.segments[view.segmentOf(view.localSlot(slotOf("{one}")))].pages > DIRECT_PAGES);
 }
 
+TEST("a death at any store while an index shrinks and its pages move loses nothing") {
+  SmallWorld world(4, 280 << 10);
+  const auto keyOf = [](uint32_t i) { return (i % 6 == 0 ? "k:" : "{one}") + std::to_string(i); };
+  world.open();
+  for (uint32_t i = 0; i < 600; i++) world.run(Opcode::SET, keyOf(i), "v", i % 6 == 0 || i % 20 == 1 ? 0 : 1);
+  world.memory->setClock(START_MS + 10);
+  world.worker->beginChunk();
+  for (uint32_t i = 0; i < 600; i++) world.run(Opcode::GET, keyOf(i));
+  world.settle();
+  const uint64_t before = world.memory->stats().memory.index;
+  const auto shrink = [](World& sparse) {
+    henge::Store& store = sparse.worker->store();
+    IndexShrinker shrinker(store.view(), store.locker(), store.writer());
+    for (uint32_t i = 0; i < 12; i++) shrinker.tick();
+  };
+  CHECK(dieEverywhere(&world, "n", shrink) > 500);
+  CHECK(world.memory->stats().memory.index < before);
+  // The next worker goes on from whatever was left.
+  world.restore();
+  const Recording recording(&world, shrink);
+  for (uint32_t store = 0; store < recording.size(); store += 7) {
+    recording.dieAt(store);
+    recover(&world, recording.pid(), false);
+    world.open();
+    shrink(world);
+    world.worker.reset();
+    CHECK(world.problemBut(NOBODY).empty() && canBeWorkedWith(&world, store));
+  }
+}
+
 TEST("a death at any store while crowding keys make an index change its order loses nothing") {
   SmallWorld world(4, 280 << 10);
   const uint32_t number = world.view().segmentOf(world.view().localSlot(slotOf("{one}")));
