@@ -84,13 +84,58 @@ test('a leader with a lower limit keeps no old value, and no later set is undone
   expect([...outcomes].sort()).toEqual(['ERR string exceeds maximum allowed size (--max-value) 0', 'OK 2000']);
 }, 120_000);
 
+const FEW_KEYS = [...'abcdef'];
+const lengthsIn = (redis: Redis) => Promise.all(FEW_KEYS.map((key) => redis.strlen(key)));
+
+test('a member without a Redis port stores and leads large values, but keeps its own limit', async () => {
+  await using cluster = await MixedCluster.start(TODAY, 'a', OPTIONS);
+  const redis = open(cluster);
+  for (const key of FEW_KEYS) await redis.set(key, LARGE);
+  cluster.configure({ redis: '', weight: 4 });
+  await cluster.startNode(TODAY, 'b');
+  await cluster.settles();
+  await using cache = await cluster.connect(TODAY);
+  for (const key of FEW_KEYS) {
+    expect(await redis.append(key, 'y')).toBe(LARGE.length + 1);
+    await expect(cache.append(key, 'z')).rejects.toMatchObject({ code: 'VALUE_TOO_LARGE' });
+    expect((await cache.get(key)) === `${LARGE}y`).toBe(true);
+  }
+  expect((await cluster.command(TODAY, 'status')).stdout).not.toContain('--max-value');
+}, 120_000);
+
+test('the limit is that of the smallest member, and a set beyond it leaves a miss', async () => {
+  await using cluster = await MixedCluster.start(TODAY, 'a', { ...OPTIONS, config: { ...OPTIONS.config, rf: 2 } });
+  cluster.configure({ memory: '32mb' });
+  await cluster.startNode(RELEASES.find(({ name }) => name === '07e65c78') ?? TODAY, 'b');
+  await cluster.settles();
+  const redis = open(cluster);
+  async function expectLimit(bytes: number): Promise<void> {
+    for (const key of FEW_KEYS) {
+      await redis.set(key, Buffer.alloc(bytes));
+      await expect(redis.append(key, Buffer.alloc(2 ** 20))).rejects.toThrow('--max-value');
+      await expect(redis.set(key, Buffer.alloc(bytes + 2 ** 20))).rejects.toThrow('--max-value');
+    }
+    expect(await lengthsIn(redis)).toEqual(FEW_KEYS.map(() => 0));
+  }
+  await expectLimit(2 ** 20);
+  await cluster.restart(TODAY, 'b');
+  await expectLimit(2_000_000);
+  await cluster.stopNode('b');
+  await expectLimit(2_000_000);
+}, 180_000);
+
 test('an arena is copied neither for an upgrade nor for a rollback, unless it has a large value', async ({ skip }) => {
   const release = RELEASES.find(({ name }) => name === '07e65c78') ?? skip('release 0.4.0 is not built');
   await using cluster = await MixedCluster.start(release, 'a', OPTIONS);
   const copies = () => cluster.node('a').log.filter(({ event }) => event === 'arena-migrated');
   await open(cluster).set('small', 'kept');
   for (const build of [TODAY, release, TODAY]) await cluster.restart(build, 'a');
-  await open(cluster).set('large', LARGE);
+  await cluster.node('a').kill();
+  expect([await cluster.startNode(release, 'a'), copies()]).toEqual(['scrubbed', []]);
+  await cluster.restart(TODAY, 'a');
+  await cluster.node('a').killPrimary();
+  expect(await cluster.startNode(TODAY, 'a')).toBe('adopted');
+  await expect.poll(() => open(cluster).set('large', LARGE), { timeout: 30_000, interval: 500 }).toBe('OK');
   await cluster.restart(TODAY, 'a');
   expect([await open(cluster).strlen('large'), copies()]).toEqual([LARGE.length, []]);
   await cluster.restart(release, 'a');

@@ -276,6 +276,7 @@ bool RedisRequests::readOperation(const redis::Client& client, size_t index) {
   if (!redis::asOperation(command.words, &operation)) return false;
   if (!redis::mayRunDirectly(client, operation.opcode, command.words[1])) return false;
   operation.key = redis::storedKey(client.database, command.words[1], &command.key);
+  operation.isShortcut = true;
   return true;
 }
 

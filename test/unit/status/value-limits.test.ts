@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
 import { type ValueLimitStats, valueLimitFindings } from '../../../src/status/value-limits.js';
 
-const GIVEN = { storedValueBytesMax: 4 * 2 ** 20 };
-const RAISED = { ...GIVEN, isValueLimitRaised: true };
+const GIVEN = { storedValueBytesMax: 4 * 2 ** 20, acceptedValueBytesMax: 4 * 2 ** 20 };
+const USUAL = { ...GIVEN, acceptedValueBytesMax: 2 ** 20 };
+const RAISED = { ...USUAL, isValueLimitRaised: true };
 const findingsOf = (...all: (ValueLimitStats | undefined)[]) =>
   valueLimitFindings(all.map((stats, at) => ({ name: `n${at}`, stats })));
 
@@ -14,4 +15,10 @@ test('members with a lower limit are named, with the flag', () => {
 
 test('silent members, and older ones where the flag is given, are not', () => {
   expect([findingsOf(RAISED, GIVEN, undefined), findingsOf(GIVEN, {}), findingsOf({}, {})]).toEqual([[], [], []]);
+});
+
+test('a small member matters only to a Redis port, whose limit it lowers', () => {
+  const small = { ...USUAL, storedValueBytesMax: 2 ** 21 };
+  expect([findingsOf(USUAL, small, {}), findingsOf(RAISED, USUAL)]).toEqual([[], []]);
+  expect(findingsOf(RAISED, small)).toMatchObject([{ nodes: ['n1'], text: expect.stringContaining('refuses') }]);
 });
