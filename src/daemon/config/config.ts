@@ -288,10 +288,12 @@ export function loadConfig({ flags, environment }: ConfigInput): LoadedConfig {
   }
   const { memory, maxValue, registry, redis } = parsed.data;
   const redisMaxValue = Math.min(REDIS_VALUE_BYTES_DEFAULT, largestValueIn(memory));
+  const usualMaxValue = Math.min(Limit.VALUE_BYTES_DEFAULT, largestValueIn(memory));
+  // Files that --print-config wrote state the default.
+  const hasDefaultLimit = !chosen.has('maxValue') || (!redis && maxValue === usualMaxValue);
   const config = {
     ...parsed.data,
-    ...(!chosen.has('maxValue') && { maxValue: Math.min(maxValue, largestValueIn(memory)) }),
-    ...(!chosen.has('maxValue') && { peerMaxValue: redisMaxValue }),
+    ...(hasDefaultLimit && { maxValue: usualMaxValue, peerMaxValue: redisMaxValue }),
     ...(redis && !chosen.has('maxValue') && { redisMaxValue }),
     ...(redis && !chosen.has('idleTimeout') && { keepsIdleRedis: true }),
     ...(!chosen.has('leaseTtl') && registry.startsWith('kubernetes:') && { leaseTtl: KUBERNETES_LEASE_MS }),
