@@ -4,8 +4,11 @@
  * A bypass that is no longer wanted lasts until its member has the writes that the stand-ins acknowledged. A member
  * whose link cannot carry them never gets there, and could not be drained. So its stand-ins are filled, and replace it.
  * A slow member is drained in that way even if it has caught up: an ordinary change waits until nothing is in flight to
- * it, and could not be taken back once its link is full.
+ * it, and could not be taken back once its link is full. If the link fills during such a change, the member is bypassed
+ * as soon as it leads nothing.
  */
+import { isCongested } from '../health/judgement.js';
+import { lastingObstacle } from '../health/obstacles.js';
 import { participantsOf } from '../records.js';
 import { areAllIn, type Candidates, isChangeWanted, isDemotionDue } from './planned.js';
 
@@ -22,20 +25,36 @@ const isDraining = ({ members }: Candidates, name: string): boolean => members.g
 
 function wantedBypasses(known: Candidates): readonly string[] {
   const { bypassed = [], slow = [] } = known.wish ?? {};
-  if (isDemotionDue(known) || known.topology.current.next !== undefined) return [];
+  if (known.topology.current.next !== undefined) return stalledLeavers(known);
+  if (isDemotionDue(known)) return [];
   return isChangeWanted(known) ? slow.filter((name) => isDraining(known, name)) : bypassed;
+}
+
+/** Draining members that have handed over all their slots, and whose backlog keeps the change from ending. */
+function stalledLeavers(known: Candidates): readonly string[] {
+  const { alive, rf, topology } = known;
+  const { current } = topology;
+  const { base, gone, next = [], bypassed = [] } = current;
+  if (current.isCancelled || lastingObstacle([], { current, alive, rf }) !== undefined) return [];
+  const leaving = base.filter(({ name }) => gone.includes(name) || next.every((member) => member.name !== name));
+  if (base.length - leaving.length < rf) return [];
+  const isStalled = (name: string): boolean => alive.get(name)?.handOvers === 0 && isCongested(alive, name);
+  return leaving
+    .map(({ name }) => name)
+    .filter((name) => !gone.includes(name) && isDraining(known, name) && (bypassed.includes(name) || isStalled(name)));
 }
 
 export function bypassOf(known: Candidates): Bypass {
   const { alive, topology } = known;
-  const { epoch, demoted = [], bypassed = [], returning, away, isFilling } = topology.current;
-  if (demoted.length === 0 || away.length + returning.length > bypassed.length) return NO_BYPASS;
-  if (!areAllIn(known)) return { members: bypassed, isFilling, replaced: [] };
+  const { epoch, next, demoted = [], bypassed = [], returning, away, isFilling } = topology.current;
+  if (away.length + returning.length > bypassed.length) return NO_BYPASS;
+  if (!areAllIn(known)) return { members: bypassed, isFilling: isFilling && bypassed.length > 0, replaced: [] };
 
   const wanted = wantedBypasses(known);
   const isWhole = [...alive.values()].every(({ possibleLossSlots }) => possibleLossSlots === 0);
   const hasAll = (name: string): boolean => alive.get(name)?.syncedEpoch === epoch && !alive.get(name)?.isLagging;
-  const members = demoted.filter((name) =>
+  const leadNothing = new Set([...demoted, ...bypassed, ...(next === undefined ? [] : wanted)]);
+  const members = [...leadNothing].filter((name) =>
     bypassed.includes(name) ? wanted.includes(name) || !hasAll(name) : wanted.includes(name) && isWhole,
   );
   const leaving = members.filter((name) => isDraining(known, name));

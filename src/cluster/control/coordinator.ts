@@ -37,6 +37,7 @@
  *
  * With one copy of everything the rules are the same: others lead a lost node's slots, without its items.
  */
+import { isCongested } from '../health/judgement.js';
 import { type EpochRecord, listedIn, type MemberRecord, participantsOf } from '../records.js';
 import { bypassOf, NO_BYPASS } from './bypass.js';
 import { ROUND_FRESH_MS } from './failure.js';
@@ -271,16 +272,8 @@ function isRestored(known: Known, name: string): boolean {
   const { epoch } = known.topology.current;
   const record = known.alive.get(name);
   const isInSync = record?.epoch === epoch && record.syncedEpoch === epoch;
-  return isInSync && !hasOtherMemory(known, name) && !isCongested(known, name);
-}
-
-const CONGESTED_MS = 1_000;
-
-/** Such a member would take its slots over behind its backlog. One slow link may be the fault of its other end. */
-function isCongested({ alive }: Known, name: string): boolean {
-  if (alive.get(name)?.isLagging !== true) return false;
-  const delays = [...alive.values()].flatMap(({ vitals }) => vitals?.delays ?? []);
-  return delays.filter(({ peer, ms }) => peer === name && ms >= CONGESTED_MS).length > 1;
+  // A congested member would take its slots over behind its backlog.
+  return isInSync && !hasOtherMemory(known, name) && !isCongested(known.alive, name);
 }
 
 /** Updates the record of a member with another memory. One that takes no part yet has no copies to lose. */

@@ -8,8 +8,8 @@
  *
  * That a node's complaints also count against itself is from Lifeguard (Dadgar et al., 2018).
  */
-import type { Vitals } from '../records.js';
-import { SLOW_MS } from './link-meter.js';
+import type { AliveRecord, Vitals } from '../records.js';
+import { CONGESTED_MS, SLOW_MS } from './link-meter.js';
 
 const SLOW_FACTOR = 4;
 /** A demoted node stays slow down to this part of both limits. */
@@ -62,6 +62,13 @@ export function judge(vitals: ReadonlyMap<string, Pick<Vitals, 'delays'>>, demot
   const usualMs = lowerMedian(others)?.delayMs ?? 0;
   const slow = others.filter(({ delayMs }) => delayMs >= limitFor(usualMs));
   return { nodes, links: slow.map((link) => ({ ...link, usualMs })) };
+}
+
+/** Whether writes queue on their way to a member. One slow link may be the fault of its other end. */
+export function isCongested(alive: ReadonlyMap<string, AliveRecord>, name: string): boolean {
+  if (alive.get(name)?.isLagging !== true) return false;
+  const delays = [...alive.values()].flatMap(({ vitals }) => vitals?.delays ?? []);
+  return delays.filter(({ peer, ms }) => peer === name && ms >= CONGESTED_MS).length > 1;
 }
 
 const limitFor = (usualMs: number): number => Math.max(SLOW_MS, SLOW_FACTOR * usualMs);

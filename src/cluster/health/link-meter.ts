@@ -10,6 +10,8 @@ import { Silence } from '../control/silence.js';
 import type { Timing } from './timeouts.js';
 
 export const SLOW_MS = 30;
+/** Calls that need a link with this delay miss the default deadline. Streams are paced far below it. */
+export const CONGESTED_MS = 1_000;
 /** A delay counts if so many of the last samples reach it. */
 const SAMPLES = 8;
 const SAMPLES_REACHING = 5;

@@ -20,6 +20,7 @@
 import assert from 'node:assert';
 import { handedSlotsFrame, Status } from '../../protocol/index.js';
 import { type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
+import { CONGESTED_MS } from '../health/link-meter.js';
 import { sealMs, silenceMs } from '../health/timeouts.js';
 import type { WorkerEnv } from './env.js';
 import type { Layout } from './layout.js';
@@ -36,9 +37,7 @@ const BATCH_SLOTS_MAX = 512;
 const POLL_MS_MAX = 20;
 const POLL_SHARE = 1 / 16;
 const SHED_MS_MAX = 60_000;
-/** A drain sheds from this delay of a link, at which calls that need it fail anyway. Streams are paced far below. */
-const CONGESTED_MS = 1_000;
-/** Its receivers then have the drained link for so long. If they need more, the slots take writes in between. */
+/** A leaving node's receivers have its drained link for so long. If they need more, it takes writes in between. */
 const FILL_MS_MAX = 5_000;
 /** Given slots serve no reads until the offer has arrived, so it must not queue behind older data than this. */
 const QUEUED_MS_MAX = 400;

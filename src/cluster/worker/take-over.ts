@@ -159,9 +159,11 @@ export class TakeOvers {
     const [formerRow, present] = [former?.votersIn(slot) ?? [], layout.presentIn(slot)];
     const lastRows = [...formerRow, ...(former?.comingRow(slot) ?? [])];
     const neighbours = unheard(present, lastRows);
+    const recipients = former === undefined || layout.view.next !== undefined ? neighbours : unheard(lastRows);
     return {
       neighbours,
-      recipients: former === undefined || layout.view.next !== undefined ? neighbours : unheard(lastRows),
+      // A bypassed member has led nothing, and the leaders of its writes are present.
+      recipients: recipients.filter((number) => memberOf(number)?.isBypassed !== true),
       isPartnerUnheard: neighbours.some((number) => layout.isPartner(slot, number) && isAskable(number)),
       isHolderAbsent: unheard(formerRow, layout.baseRow(slot)).some((one) => memberOf(one) && !canRespond(one)),
       isFencing: this.env.onPartition !== 'serve',

@@ -62,6 +62,7 @@ const DRAWN = {
   'capped outbound, a drain that began before the demotion sheds its slots': 721_618_566,
   'capped outbound, demoted again after the factor has fallen': 721_618_724,
   '200 ms late, a refused declaration is repeated before the first offer': 721_618_687,
+  'capped inbound, a drain that began before the demotion ends by a bypass': 544_675_461,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [
