@@ -8,10 +8,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { expect, test } from 'vitest';
 import { scratch } from '../../rig/folders.js';
+import { seededRandom } from '../../src/bench/workload/seeded-random.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { TestAuthority } from '../support/certificates.js';
 import { TestDaemon } from '../support/daemon.js';
 
+const SEED = Number(process.env.HENGE_SEED ?? 1);
 /** After this time the node closes a connection without a handshake. */
 const HANDSHAKE_MS_MAX = 10_000;
 
@@ -24,12 +26,54 @@ async function send(node: TestDaemon, bytes: string): Promise<Socket> {
   return socket;
 }
 
-test('a connection with pipelined requests is closed after the first one', async () => {
+const requestOf = (line: string, headers = '', body = '') => `${line} HTTP/1.1\r\nhost: a\r\n${headers}\r\n${body}`;
+
+test(`pipelined requests run in order, however their bytes are split (HENGE_SEED=${SEED})`, async () => {
+  using folder = scratch();
+  const authority = new TestAuthority(folder.path);
+  await using node = await TestDaemon.start(folder.path, ...authority.wordsFor(authority.issue('a')));
+  const address = { host: '127.0.0.1', port: Number(new URL(node.http).port), noDelay: true };
+  const random = seededRandom(SEED);
+  const values = Array.from({ length: 40 }, (_, at) => `<${at}${'.'.repeat(at % 9 === 0 ? 300_000 : at)}>`);
+  const rounds = values.flatMap((value, at) => {
+    const padding = 'x:\r\n'.repeat(at === 2 ? 2_100 : 0);
+    const chunks = `${value.length.toString(16)}\r\n${value}\r\n0\r\n\r\n`;
+    const put =
+      at % 2 === 0
+        ? requestOf('PUT /v1/cache/key', `${padding}content-length: ${value.length}\r\n`, value)
+        : requestOf('PUT /v1/cache/key', 'transfer-encoding: chunked\r\n', chunks);
+    const others = ['GET', 'DELETE', 'GET'].map((method) => requestOf(`${method} /v1/cache/key`));
+    return [put, ...others, requestOf('GET /livez', 'expect: nothing\r\n')];
+  });
+  for (const open of [() => connect(address), () => connectTls({ ...address, rejectUnauthorized: false })]) {
+    for (const isSplit of [false, true]) {
+      const socket = open();
+      const received = text(socket);
+      let rest = rounds.join('');
+      while (isSplit && rest !== '') {
+        const bytes = Math.ceil(random() * (rest.startsWith('.'.repeat(50)) ? 20_000 : 200));
+        socket.write(rest.slice(0, bytes));
+        rest = rest.slice(bytes);
+        await sleep(0);
+      }
+      socket.end(rest);
+      const expected = values.flatMap((value) => ['204', '200', value, '204', '404', '417']);
+      expect((await received).match(/(?<=HTTP\/1.1 )\d+|<\d+\.*>/g)).toEqual(expected);
+    }
+  }
+});
+
+test('a long pipeline waits in its socket, and holds up neither a probe nor a stop', async () => {
   using folder = scratch();
   await using node = await TestDaemon.start(folder.path);
-  const socket = await send(node, 'GET /livez HTTP/1.1\r\nhost: a\r\n\r\n'.repeat(100));
-  const answers = (await text(socket)).split('HTTP/1.1 200').length - 1;
-  expect(answers).toBe(1);
+  const socket = await send(node, requestOf('GET /livez').repeat(1_000_000));
+  socket.resume();
+  await expect.poll(() => socket.bytesRead).toBeGreaterThan(1_000_000);
+  expect((await fetch(`${node.http}/readyz`)).status).toBe(200);
+  expect(socket.writableLength).toBeGreaterThan(0);
+  node.signal('SIGTERM');
+  await node.ended;
+  expect(node.log.filter(({ level }) => level === 'error')).toEqual([]);
 });
 
 test('a request is answered although its sender has closed its side, or has sent another one behind it', async () => {
@@ -58,8 +102,8 @@ test('a response is not lost if its caller goes on sending pipelined requests', 
   const socket = await send(node, get + get);
   await once(socket, 'readable');
   await sleep(200);
-  socket.write(get);
-  expect((await text(socket)).endsWith(`\r\n\r\n${value}`)).toBe(true);
+  socket.end(get);
+  expect((await text(socket)).split(`\r\n\r\n${value}`)).toHaveLength(4);
 });
 
 test('a request that its client aborts is not logged as an error', async () => {

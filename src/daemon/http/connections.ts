@@ -20,8 +20,6 @@ export interface Connection {
   readonly address: string;
   /** Requests that are being answered. */
   asking: number;
-  /** Closes the connection when they are answered. */
-  end?: () => void;
 }
 
 export class Connections {
@@ -74,7 +72,6 @@ export class Connections {
     // Moves it to the end, behind all connections that wait for an answer.
     this.#all.add(connection);
     if (this.#onEmpty !== undefined) connection.socket.destroySoon();
-    else if (connection.asking === 0) connection.end?.();
   }
 
   /** Closes the oldest connections while the process is short of file descriptors. */

@@ -1,6 +1,5 @@
 /** Sends answers and errors over HTTP. */
 import type { ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
 import type { ProblemLog } from '../log/log.js';
 
 export const TEXT_TYPE = 'text/plain; charset=utf-8';
@@ -42,14 +41,6 @@ export function refuseBody(response: ServerResponse, { status, type, body }: Rep
   const timer = setTimeout(() => response.end(), LINGER_MS);
   response.once('close', () => clearTimeout(timer));
   response.req.on('data', () => {}).once('end', () => response.end());
-}
-
-/** Closes a socket once the caller has closed its side. Bytes that came later would reset it, response and all. */
-export function endGently(socket: Socket): void {
-  socket.end(() => {
-    const timer = setTimeout(() => socket.destroy(), LINGER_MS).unref();
-    socket.once('close', () => clearTimeout(timer));
-  });
 }
 
 /** `first`: names and values of further headers. Node takes one list faster than single headers. */

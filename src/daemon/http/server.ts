@@ -18,8 +18,8 @@ import type { Caller, Gate } from './gate.js';
 import type { InspectionRoute } from './inspection.js';
 import type { HttpBoot, NodeRequest } from './messages.js';
 import { readCommand } from './operator.js';
-import { SingleRequest } from './request.js';
-import { endGently, errorReply, HttpError, type Reply, refuseBody, respond } from './respond.js';
+import { serveInOrder } from './pipelining.js';
+import { errorReply, HttpError, type Reply, refuseBody, respond } from './respond.js';
 import { onFirstByte, type Pems, TlsLayer } from './tls.js';
 
 const CACHE_PATH = '/v1/cache/';
@@ -75,14 +75,10 @@ export class HttpServer {
   constructor(private readonly parts: ServerParts) {
     this.connections = new Connections(parts.refusals, () => parts.siblings.removed?.());
     const limits = { headersTimeout: HEADERS_MS_MAX, requestTimeout: REQUEST_MS_MAX, keepAliveTimeout: KEEPALIVE_MS };
-    const options = { ...limits, IncomingMessage: SingleRequest };
-    this.#server = createServer(options, (request, response) => void this.#serve(request, response));
+    this.#server = createServer(limits, (request, response) => void this.#serve(request, response));
     // Without this Node ends a connection when the caller closes its side, though a request is still being served.
     Object.assign(this.#server, { httpAllowHalfOpen: true });
-    this.#server.on('upgrade', ({ socket }) => this.#refusePipelined(socket));
-    const [speakHttp] = this.#server.listeners('connection') as [(socket: Socket) => void];
-    this.#server.removeListener('connection', speakHttp);
-    this.#speakHttp = speakHttp.bind(this.#server);
+    this.#speakHttp = serveInOrder(this.#server);
     this.tls = parts.pems && new TlsLayer(parts.pems, parts.config.tlsClientAuth, this.#speakHttp);
   }
 
@@ -142,14 +138,6 @@ export class HttpServer {
     } catch (error) {
       this.#fail(request, response, error);
     }
-  }
-
-  /** Node has let go of the socket (request.ts). The request before may be a write, so it gets its response. */
-  #refusePipelined(socket: Socket): void {
-    const connection = this.connections.of(socket);
-    if (connection === undefined || connection.asking === 0) return void socket.destroy();
-    connection.end = () => endGently(socket);
-    socket.on('error', () => socket.destroy()).resume();
   }
 
   #onAnswered(connection: Connection, { socket }: IncomingMessage): void {

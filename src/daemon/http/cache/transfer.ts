@@ -32,7 +32,6 @@ export class Transfer {
   ) {
     this.room = new Reservation(budget);
     this.isInTheWay = () => budget.hasWaiters;
-    // A response that is queued behind another one gets no `close` of its own.
     socket.once('close', this.#onClose);
     if (socket.destroyed) this.#onClose();
   }

@@ -30,7 +30,8 @@ export class Uploads {
         if (large === undefined && bytes + value.length > SMALL_BYTES_MAX) {
           large = { transfer: new Transfer(request.socket, this.budget) };
           await large.transfer.room.resize(announced, large.transfer.signal);
-          large.whole = Buffer.concat(chunks.splice(0), announced);
+          // The first chunk may be large already, and concat() ignores the length for an empty list.
+          large.whole = Buffer.concat([...chunks.splice(0), value], announced);
         }
         if (large?.whole === undefined) chunks.push(value);
         else large.whole.set(value, bytes);
