@@ -151,6 +151,26 @@ for (const product of ['redis', 'valkey'] as const) {
       },
     );
 
+    test.for([
+      { next: 'follows', changed: undefined },
+      { next: 'only copies', changed: undefined },
+      { next: 'only copies', changed: 'xeE' },
+    ])('after a killed import, one that $next restores the notifications (changed: $changed)', async (row) => {
+      const url = await allowEvictions('gK');
+      const flags = async () => Object.values((await stage.redis.config('GET', EVENTS)) as object).at(-1);
+      await (await stage.follow(url)).stop('SIGKILL');
+      await stage.start([url, '--dry-run']).ended;
+      expect(await flags()).toBe('geKE');
+      if (row.changed) await stage.redis.config('SET', EVENTS, row.changed);
+
+      await (row.next === 'follows' ? (await stage.follow(url)).stop() : stage.start([url]).ended);
+      expect(await flags()).toBe(row.changed ?? 'gK');
+
+      await stage.redis.config('SET', EVENTS, 'geKE');
+      await stage.start([url]).ended;
+      expect(await flags()).toBe('geKE');
+    });
+
     test('without notifications the import warns, and an eviction counts as a logout', async () => {
       const url = await allowEvictions('', '-config|set');
       await stage.redis.set('sess:ada', 'in', 'EX', DAY_SECONDS);

@@ -105,7 +105,8 @@ export class Run {
     const { access, selection, ledger, isFollowing, keysPerSecond } = parts;
     this.tally = new Tally(ledger);
     this.#changes = new Changes(selection, (why) => this.#missChanges(why));
-    this.#source = new Source(access, isFollowing ? this.#changes : undefined, (sentence) => this.warn(sentence));
+    const changes = isFollowing ? this.#changes : undefined;
+    this.#source = new Source(access, changes, parts.journal?.path, (sentence) => this.warn(sentence));
     this.#copier = new Copier({
       ...parts,
       reader: new Reader(this.#source, parts),

@@ -38,13 +38,14 @@ export class Source {
   #endpointType: EndpointType | undefined;
   readonly #owners = new Array<Server | undefined>(SLOTS);
 
-  /** `changes`: only an import that follows has them. */
+  /** `changes`: only an import that follows has them. `statePath`: a dry run has none. */
   constructor(
     private readonly access: Access,
     private readonly changes: Changes | undefined,
+    statePath: string | undefined,
     private readonly warn: (sentence: string) => void,
   ) {
-    this.evictionEvents = changes && new EvictionEvents(access, changes, warn);
+    this.evictionEvents = statePath === undefined ? undefined : new EvictionEvents(access, statePath, warn);
   }
 
   /**
@@ -67,7 +68,9 @@ export class Source {
   /** Updates `headroom`, and listens to the evictions of masters that may evict. @throws Broken */
   async measure(): Promise<void> {
     const infos = await Promise.all(this.masters.map((server) => server.info('memory')));
-    await Promise.all(this.masters.map((server, at) => this.evictionEvents?.ensure(server, infos[at])));
+    const { changes, evictionEvents } = this;
+    if (changes)
+      await Promise.all(this.masters.map((server, at) => evictionEvents?.ensure(server, changes, infos[at])));
     this.headroom.update(infos);
     if (this.headroom.isTight) this.warn(TIGHT);
   }
