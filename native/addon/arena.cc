@@ -7,6 +7,7 @@
 #include "../migrations/migrate.h"
 #include "../replication/installer.h"
 #include "../store/machine_time.h"
+#include "../store/usage/side_memory.h"
 #include "classes.h"
 #include "invoke.h"
 
@@ -125,6 +126,12 @@ napi_value refusedCommands(const Call& call, ArenaBox& box) {
     setField(env, rows.back(), "address", makeText(env, row.address));
   }
   return makeValue(env, rows);
+}
+
+napi_value limitSlow(const Call& call, ArenaBox& box) {
+  return invoke<uint64_t>(call, [&](uint64_t microseconds) {
+    box.memory()->view().side->header().requests.setSlowMicroseconds(static_cast<int64_t>(microseconds));
+  });
 }
 
 napi_value limitGroups(const Call& call, ArenaBox& box) {
@@ -303,6 +310,7 @@ void defineArena(napi_env env, napi_value exports) {
                {"setLeaseOverdue", open<memory<&Memory::setLeaseOverdue>>},
                {"limitRedisValues", open<memory<&Memory::limitRedisValues>>},
                {"limitProtected", open<memory<&Memory::limitProtected>>},
+               {"limitSlow", open<limitSlow>},
                {"setQuotas", open<limitGroups>},
                {"quotas", open<groupLimits>},
                {"isFenced", open<memory<&Memory::isFenced>>},

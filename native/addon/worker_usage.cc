@@ -191,12 +191,6 @@ napi_value slow(const Call& call, WorkerBox& box) {
                     slowRequests(sideOf(box)));
 }
 
-napi_value limitSlow(const Call& call, WorkerBox& box) {
-  return invoke<uint64_t>(call, [&](uint64_t microseconds) {
-    sideOf(box).header().requests.setSlowMicroseconds(static_cast<int64_t>(microseconds));
-  });
-}
-
 }  // namespace
 
 std::vector<Method> usageMethods() {
@@ -209,7 +203,6 @@ std::vector<Method> usageMethods() {
       {"inspect", unlocked<inspectKey>},
       {"monitor", unlocked<monitor>},
       {"slowRequests", unlocked<slow>},
-      {"limitSlow", unlocked<limitSlow>},
   };
 }
 

@@ -442,6 +442,8 @@ export interface NativeArena extends NativeQuotas, NativeRefusedCommands {
   limitProtected(bytes: number): void;
   /** Sets the largest value of Redis clients, within `valueBytesUsual` and `valueBytesMax`. */
   limitRedisValues(bytes: number): void;
+  /** Sets the threshold of the slow log, which holds for all workers until a CONFIG SET. */
+  limitSlow(microseconds: number): void;
   /** Writes are refused (NOT_READY) from this moment on the monotonic clock; 0: never. */
   setFence(deadlineMs: number): void;
   /** Whether that moment has passed. */

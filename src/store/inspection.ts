@@ -54,6 +54,4 @@ export interface NativeInspection {
   /** Makes all workers log the requests for a byteList() of prefixes for 3 s more. Empty `positions`: from now on. */
   monitor(prefixes: Buffer, positions: Buffer, linesMax: number): MonitoredRequests;
   slowRequests(): SlowRequests;
-  /** Sets the threshold for the whole node. */
-  limitSlow(microseconds: number): void;
 }

@@ -134,6 +134,20 @@ test("slow, SLOWLOG and MEMORY USAGE keep to a user's prefixes, and no log has a
   expect(show(await root.call('SLOWLOG', 'GET', '-1'))).not.toMatch(new RegExp(`${PASSWORD}|secret`));
 });
 
+test('CONFIG SET outlasts a worker', async () => {
+  const node = cluster.node('b');
+  const configure = async (verb: string, ...value: string[]) => {
+    using redis = await RespConnection.open(Number(new URL(node.redisUrl).port));
+    await redis.call('AUTH', 'root', PASSWORD);
+    return show(await redis.call('CONFIG', verb, 'slowlog-log-slower-than', ...value));
+  };
+  expect(await configure('GET')).toContain('"600000500"');
+  await configure('SET', '7654321');
+  node.signalWorkers('SIGKILL');
+  await expect.poll(() => node.workerPids).toHaveLength(2);
+  expect(await configure('GET')).toContain('"7654321"');
+});
+
 test('monitor reports a dead node, and goes on with the others', async () => {
   const { output } = await monitor('root', '--deadline=1s');
   await cluster.node('b')[Symbol.asyncDispose]();

@@ -59,5 +59,6 @@ function refuseFile(error: NodeJS.ErrnoException): never {
 /** Applies the settings that may differ between starts with the same arena, also to an adopted one. */
 export function configured(arena: NativeArena, config: Config): NativeArena {
   arena.limitProtected(config.maxProtected ?? Math.floor(config.memory / 4));
+  arena.limitSlow(Math.round(config.slowThreshold * 1_000));
   return arena;
 }

@@ -94,7 +94,6 @@ class NodeWorker {
     const { config, self, secret, certificateFiles, pems } = boot;
     const arena = this.#addon.attach(boot.arenaPath);
     this.#native = arena.worker();
-    this.#native.limitSlow(Math.round(config.slowThreshold * 1_000));
     if (config.scripts && !this.#native.enableScripts(config.scriptTimeout)) throw missingLua();
     const inspector = new Inspector({ native: this.#native, arena, startedAtMs: boot.startedAtMs });
     this.#operators = new OperatorEndpoint(tell, () => SlotSets.read(this.#native).led, inspector);
