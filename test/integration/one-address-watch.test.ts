@@ -82,6 +82,29 @@ test('events of all nodes reach the clients that watch their keys, and their nea
   await vi.waitFor(() => expect(all).toContain('gap'), SOON);
 });
 
+async function expectNarrowGap(connect: () => Promise<Henge>): Promise<void> {
+  // Each worker of the entry has its own watch, so some of these clients share one.
+  const clients = await Promise.all(Array.from({ length: 6 }, connect));
+  try {
+    const told = await Promise.all(clients.map((client, at) => follow(client, `${at}:`)));
+    for (const [cleared, client] of clients.entries()) {
+      for (const events of told) events.length = 0;
+      await client.namespace(String(cleared)).clear();
+      await client.setMany(told.flatMap((_, at) => KEYS.map((key) => [`${at}:after${cleared}:${key}`, 1] as const)));
+      for (const events of told) {
+        await expect.poll(() => events.filter((key) => key.includes(`after${cleared}`))).toHaveLength(KEYS.length);
+      }
+      expect(told.map((events) => events.includes('gap'))).toEqual(told.map((_, at) => at === cleared));
+    }
+  } finally {
+    await Promise.all(clients.map((client) => client.close()));
+  }
+}
+
+test('a clear is a gap only for the clients that watch its keys', LONG, () =>
+  expectNarrowGap(() => Henge.connect({ seeds: cluster.node('a').address, forward: 'always', ...PATIENT })),
+);
+
 test('the near cache stops serving while a target is frozen, although the entry answers', LONG, async () => {
   await using client = behind();
   const told = await follow(client, 'key:');
@@ -148,5 +171,16 @@ describeBuilds(FORWARDING_RELEASES, 'beside', (release) => {
     for (const one of [behindOld, old]) {
       await expect(one.watch()[Symbol.asyncIterator]().next()).rejects.toMatchObject({ code: 'UNSUPPORTED' });
     }
+  });
+});
+
+const RELAYING_RELEASES = RELEASES.filter(({ name }) => name === '07e65c78');
+
+describeBuilds(RELAYING_RELEASES, 'behind', (release) => {
+  test('an old entry turns the clear of a new target into a gap', LONG, async () => {
+    await using mixed = await MixedCluster.start(release, 'a', { hasUsers: false });
+    await mixed.startNode(TODAY, 'b');
+    await mixed.settles();
+    await expectNarrowGap(() => mixed.connect(TODAY, { seeds: mixed.node('a').address, forward: 'always' }));
   });
 });

@@ -66,7 +66,7 @@ std::vector<Watchers::Watch>::iterator Watchers::find(int32_t connection) {
                       [connection](const Watch& watch) { return watch.connection == connection; });
 }
 
-bool Watchers::set(int32_t connection, std::string_view list, uint64_t* next) {
+bool Watchers::set(int32_t connection, std::string_view list, uint64_t* next, bool isForwarder) {
   std::vector<std::string> prefixes;
   if (list.size() > protocol::Limit::WATCH_BYTES_MAX || !readPrefixes(list, &prefixes)) return false;
   if (prefixes.size() > protocol::Limit::WATCH_PREFIXES_MAX) return false;
@@ -77,6 +77,7 @@ bool Watchers::set(int32_t connection, std::string_view list, uint64_t* next) {
   if (watches_.empty()) listen(true);
   auto watch = find(connection);
   if (watch == watches_.end()) watch = watches_.insert(watch, Watch{connection, {}});
+  watch->isForwarder = isForwarder;
   std::sort(prefixes.begin(), prefixes.end());
   const std::vector<std::string> before = std::exchange(watch->prefixes, {});
   for (std::string& prefix : prefixes) {
@@ -182,8 +183,15 @@ void Watchers::takeEvents() {
   if (heard_ == nullptr) bytes_ += sharedBellsOf(bytes_);
   for (std::string_view rest = bytes_; !rest.empty();) {
     const std::string_view event = takeEvent(&rest);
-    if (static_cast<uint8_t>(event[0]) != EVENT_CLEARED) events_.push_back(event);
-    else for (Watch& watch : watches_) watch.hasLost |= overlaps(watch.prefixes, keyOf(event));
+    if (static_cast<uint8_t>(event[0]) != EVENT_CLEARED) {
+      events_.push_back(event);
+      continue;
+    }
+    for (Watch& watch : watches_) {
+      if (!overlaps(watch.prefixes, keyOf(event))) continue;
+      if (watch.isForwarder) watch.clears.push_back(event);
+      else watch.hasLost = true;
+    }
   }
 }
 
@@ -232,7 +240,10 @@ std::string Watchers::framesFor(Watch* watch) {
   std::string frames;
   std::string matching;
   uint64_t first = watch->next += watch->hasLost ? 1 : 0;
-  for (const std::string_view event : eventsFor(*watch)) {
+  std::vector<std::string_view> events = eventsFor(*watch);
+  events.insert(events.begin(), watch->clears.begin(), watch->clears.end());
+  watch->clears.clear();
+  for (const std::string_view event : events) {
     if (!matching.empty() && matching.size() + event.size() > FRAME_BYTES) {
       appendFrame(&frames, first, matching);
       matching.clear();

@@ -35,7 +35,8 @@ class Watchers {
 
   // Replaces the prefixes that a connection watches; *next is then the number of its next event. An empty list ends its
   // watching. False: the list is too long, or not valid.
-  bool set(int32_t connection, std::string_view prefixes, uint64_t* next);
+  // A forwarder gets a clear as an event instead of a gap, so that it can tell which of its clients are concerned.
+  bool set(int32_t connection, std::string_view prefixes, uint64_t* next, bool isForwarder = false);
   void remove(int32_t connection);
   size_t count() const { return watches_.size(); }
   // Grows whenever a connection's prefixes change.
@@ -63,6 +64,8 @@ class Watchers {
     std::vector<std::string> prefixes;  // sorted; none begins with another one
     uint64_t next = 0;
     bool hasLost = false;
+    bool isForwarder = false;
+    std::vector<std::string_view> clears = {};  // a forwarder's, of the present batch
   };
 
   std::vector<Watch>::iterator find(int32_t connection);

@@ -294,7 +294,7 @@ void HengeRequests::runWatch(const Request& request, std::string_view prefixes) 
     return;
   }
   uint64_t next = 0;
-  if (!watchers_.set(connection.number, prefixes, &next)) return refuse(request, TOO_MANY);
+  if (!watchers_.set(connection.number, prefixes, &next, connection.gate.isForwarder)) return refuse(request, TOO_MANY);
   connection.prefixBytes = prefixes.size();
   // Other clients' answers can keep a forwarding connection too full for the frame that reports a loss.
   if (connection.gate.isForwarder && watchers_.hasLost(connection.number)) next++;
