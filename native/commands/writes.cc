@@ -3,6 +3,7 @@
 #include <cassert>
 
 #include "../store/protection.h"
+#include "absences.h"
 #include "wrappers.h"
 
 namespace henge {
@@ -85,6 +86,7 @@ void noteWrite(Store& store, ReplicaLinks& links, const Operation& operation, co
   namespace Kind = protocol::ItemKind;
   const bool isTombstone = draft.kind == RecordKind::TOMBSTONE;
   const bool isTouch = operation.opcode == protocol::Opcode::TOUCH;
+  if (!isTombstone) Absences(store.view()).noteValue(operation.hash);
   written->kind = isTombstone ? Kind::TOMBSTONE : isTouch ? Kind::EXPIRY : Kind::ITEM;
   written->key = isTombstone ? std::string_view() : operation.key;
   if (isTouch || isTombstone) written->value = {};

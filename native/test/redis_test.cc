@@ -445,6 +445,18 @@ TEST("EXEC runs nothing after another worker has written a watched key, even one
   CHECK_TEXT(client.ask("WATCH {k}; MULTI; SET {k}copy 1; EXEC"), "+OK; +OK; +QUEUED; [+OK]");
 }
 
+TEST("EXEC runs if a watched key has stayed absent, whatever was deleted or forgotten") {
+  Mesh mesh;
+  RedisClient client(mesh);
+  RedisClient other(mesh, mesh.addWorker(1));
+  client.ask("WATCH {k}deleted {k}untouched; MULTI; SET {k} 1");
+  other.ask("DEL {k}deleted");
+  for (int i = 0; i < 2'000; i++) other.ask("SET {k}" + std::to_string(i) + " 1 PX 1");
+  mesh.pass(10);
+  for (int i = 0; i < 2'000; i++) other.ask("GET {k}" + std::to_string(i));
+  CHECK_TEXT(client.ask("EXEC"), "[+OK]");
+}
+
 TEST("a transaction that does not run leaves the connection in its database") {
   Mesh mesh;
   RedisClient client(mesh);

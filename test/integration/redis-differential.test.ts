@@ -110,6 +110,20 @@ describe.skipIf(!hasReference)(`compared with Redis ${REFERENCE}`, () => {
     expect(replies.at(-1)?.text).toBe('4000000000000');
   });
 
+  test.each([
+    ...['DEL k', 'UNLINK k;DEL k j', 'GETDEL k', 'EXPIRE k 0', 'HDEL k f', 'FLUSHALL', 'MULTI;DEL k;EXEC'],
+    ...['SET k 1;DEL k;DEL k', 'INCR k;FLUSHALL', 'HSET k f 1;HDEL k f', 'SET k 1;RENAME k j'],
+    ...['MULTI;SET k 1;DEL k;EXEC', 'MULTI;HSET k f 1;HDEL k f;EXEC', 'SET k 1;DEL k;WATCH k', 'DEL k;WATCH k;DEL k'],
+  ])('WATCH of an absent key has the same outcome after %s', async (between) => {
+    using comparison = await Comparison.open(ports);
+    const send = async (connection: number, lines: string) => {
+      for (const line of lines.split(';')) await comparison.send(connection, [line.split(' ')]);
+    };
+    await send(0, 'SET k 0;DEL k;WATCH k');
+    await send(1, between);
+    await expect(send(0, 'MULTI;SET k 2;EXEC;GET k')).resolves.toBeUndefined();
+  });
+
   test('patterns treat the empty key and field alike', async () => {
     using comparison = await Comparison.open(ports);
     const walks = ['', '*', '**', '?'].flatMap((pattern) => [

@@ -45,10 +45,10 @@ void exists(Transaction& keys, const Words& words, Results results) {
 
 void type(Transaction& keys, const Words& words, Results results) { results.status(nameOf(keys.peek(words[1]).type)); }
 
-void watchKey(Transaction& keys, const Words& words, Results results) { results.bytes(keys.watch(words[1])); }
+void watchKey(Transaction& keys, const Words& words, Results results) { results.bytes(keys.beginWatch(words[1])); }
 
 void isWatchedKey(Transaction& keys, const Words& words, Results results) {
-  if (keys.watch(words[1]) != words[2]) keys.abort();
+  if (!keys.isUnchanged(words[1], words[2])) keys.abort();
   results.integer(1);
 }
 

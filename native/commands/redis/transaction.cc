@@ -4,6 +4,7 @@
 
 #include "../../store/machine_time.h"
 #include "../../store/usage/repeat_notes.h"
+#include "../absences.h"
 #include "refusal_reasons.h"
 #include "sorted_set_value.h"
 #include "words.h"
@@ -141,6 +142,18 @@ std::string Transaction::watch(std::string_view name) {
   return token;
 }
 
+std::string Transaction::beginWatch(std::string_view name) {
+  const std::string proof = Absences(view()).watch(find(name).operation.hash);
+  const std::string version = watch(name);
+  return peek(name).exists() ? version : version + proof;
+}
+
+bool Transaction::isUnchanged(std::string_view name, std::string_view token) {
+  const std::string_view version = token.substr(0, protocol::VERSION_BYTES);
+  if (watch(name) == version) return true;
+  return !peek(name).exists() && Absences(view()).holds(find(name).operation.hash, token.substr(version.size()));
+}
+
 uint32_t Transaction::memoryBytesOf(std::string_view name) {
   const Key& key = read(name, false);
   if (key.operation.opcode != Opcode::SET) return key.memoryBytes;
@@ -177,6 +190,8 @@ void Transaction::expire(std::string_view name, uint64_t expiresAt) {
 void Transaction::remove(std::string_view name) {
   Key& key = find(name);
   if (key.misses > 0 && key.cause == Cause::ABSENT) key.cause = worker_.readCounter().findCause(key.operation);
+  // The commit will not see a value that this transaction has set itself.
+  if (key.operation.opcode == Opcode::SET) Absences(view()).noteValue(key.operation.hash);
   key.held = Held();
   key.isKnown = key.isLoaded = true;
   noteChange(&key, Opcode::DELETE);

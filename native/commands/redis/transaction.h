@@ -99,6 +99,9 @@ class Transaction {
   uint32_t memoryBytesOf(std::string_view key);
   // The version of the key before this transaction. The commit fails after any write to it.
   std::string watch(std::string_view key);
+  // The two steps of a client's WATCH. An absent key is unchanged until it gets a value (../absences.h).
+  std::string beginWatch(std::string_view key);
+  bool isUnchanged(std::string_view key, std::string_view token);
 
   // A new value, whatever the key had. One that has expired already deletes the key.
   void put(std::string_view key, Held held);

@@ -20,12 +20,6 @@ export const DIFFERENCES: readonly Difference[] = [
     redis: /^\*\[\+"OK"\]/,
     henge: /^-"CROSSSLOT/,
   },
-  {
-    name: 'WATCH may abort needlessly if its key is absent',
-    commands: ['WATCH a', 'DEL a', 'MULTI', 'GET a', 'EXEC'],
-    redis: /^\*\[/,
-    henge: /^\*"-1"/,
-  },
   { name: 'a value has at most --max-value bytes', commands: ['SETRANGE a 5000000 x'], redis: /^:/, henge: /^-/ },
   { name: 'HTTP gets an error before the close', commands: ['POST /'], redis: /closed/, henge: /not HTTP/ },
   {

@@ -81,7 +81,7 @@ function transaction(words: Words, connection: number): Step[] {
   return send(words, connection, [['MULTI'], ...queued, end]);
 }
 
-/** Watches existing keys of one slot, lets some connection use that slot, and tries a transaction on it. */
+/** Watches keys of one slot, lets some connection use that slot, and tries a transaction on it. */
 function watch(words: Words, connection: number): Step[] {
   const { random, keys } = words;
   const other = connectionOf(words);
@@ -91,7 +91,7 @@ function watch(words: Words, connection: number): Step[] {
   const steps = [
     ...send(words, other, [database]),
     ...send(words, connection, [database, ...drawCommands(words, ON_KEYS, 3, 0)]),
-    ...send(words, connection, [...watched.map((key) => ['SETNX', key, '1']), ['WATCH', ...watched]]),
+    ...send(words, connection, [...watched.slice(1).map((key) => ['SETNX', key, '1']), ['WATCH', ...watched]]),
     ...send(words, other, drawCommands(words, ON_KEYS, 3, 0)),
     ...send(words, connection, [
       ...(random.chance(0.1) ? [['UNWATCH']] : []),
