@@ -9,6 +9,7 @@ import {
 } from '../../src/bench/report/index.js';
 import { APP_PARTS } from '../compare/apps/index.js';
 import { blocks, introduced, table } from './markdown.js';
+import { duelOf } from './summary.js';
 
 /** A user's workload may have the name of a part, but the ids of its cases end differently. */
 const APP_CASE = new RegExp(`^(${APP_PARTS.map(({ name }) => name).join('|')})(/[a-zA-Z]+)?/(rate|cpuPerCall|p50)$`);
@@ -26,8 +27,7 @@ export function renderApps(report: Report): string {
     );
   return introduced(
     '## Real calls and apps\n\n' +
-      'These use the [calls and adapters of the manual](benchmarks.md#real-calls-and-apps). A cell has the\n' +
-      "figures of Henge and its peer. App CPU is the time in the app's process for one call or request.",
+      "These use the manual's calls and adapters. App CPU is the time in the app's process for one call or request.",
     blocks(
       introduced('### On one node', tableOf(false)),
       introduced('### Deployed, with three nodes, two copies, TLS and delay', tableOf(true)),
@@ -75,15 +75,15 @@ function sideBySide(
   { title, peers }: { readonly title: string; readonly peers: readonly Contender[] },
 ): string {
   const servers = [...new Set(peers.map(({ server }) => server))];
-  const rows = findings.map(({ case: measured, henge }) => [
-    labelOf(measured.title),
-    formatFigure(henge.median, measured.unit),
+  const rows = findings.map((finding) => [
+    labelOf(finding.case.title),
+    formatFigure(finding.henge.median, finding.case.unit),
     ...servers.map((server) => {
       const clients = peers.filter((one) => one.server === server);
-      const [duel] = findingsOf({ ...report, cases: [measured], contenders: [henge.contender, ...clients] });
+      const duel = duelOf(report, finding, clients);
       if (duel?.peer === undefined) return '';
       const client = clients.length > 1 ? ` (${duel.peer.contender.client})` : '';
-      return `${formatFigure(duel.peer.median, measured.unit)}${client}: ${duel.result}`;
+      return `${formatFigure(duel.peer.median, finding.case.unit)}${client}: ${duel.result}`;
     }),
   ]);
   return table([title, 'Henge', ...servers.map((server) => `against ${server}`)], rows);

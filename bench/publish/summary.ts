@@ -1,5 +1,6 @@
-/** The README's figures: four headline cases, and the worst loss. */
+/** The README's figures: a few cases against one Redis and against Redis Cluster, and the worst loss of all. */
 import {
+  type Contender,
   type Finding,
   findingsOf,
   formatFigure,
@@ -8,46 +9,50 @@ import {
   type Standing,
   verdictOf,
 } from '../../src/bench/report/index.js';
-import { MERGED, otherBuildsIn } from '../merge.js';
 import { blocks, plain, table } from './markdown.js';
 
-/**
- * The rows are chosen before a run, whatever their results: the first that the report has. A case of the first workload
- * stands for its kind.
- */
+/** The rows are chosen before a run, whatever their results. A case of the first workload stands for its kind. */
 const HEADLINES = [
   /^express\/rate$/,
   /^express-deployed\/rate$/,
+  /^calls-deployed\/hit\/rate$/,
+  /^calls-deployed\/sessionWrite\/rate$/,
+  /^calls-deployed\/lock\/rate$/,
   /\/1x1\/rate$/,
+  /\/3x2\/rate$/,
   /^kill\/failedWrites$/,
-  /^slow\/p99$/,
-  /\/memory$/,
 ];
-const HEADLINES_MAX = 4;
-
-export const isMerged = ({ notes = [] }: Report): boolean => notes.some((note) => note.startsWith(MERGED));
 
 export function renderSummary(report: Report): string {
-  const { headline, losses } = verdictOf(report);
   const findings = findingsOf(report);
-  const chosen = HEADLINES.flatMap((id) => findings.find((finding) => id.test(finding.case.id)) ?? []);
-  const [worst] = losses;
-  const others = chosen.slice(0, HEADLINES_MAX).filter((finding) => finding.case !== worst?.case);
-  const rows = [...others.map((finding) => rowOf(finding)), ...(worst ? [rowOf(worst, ', the worst loss')] : [])];
+  const redis = report.contenders.filter(({ id }) => id.split('/')[0] === 'redis' && !id.endsWith('/wait'));
+  const columns = [redis.filter(({ nodes }) => nodes === 1), redis.filter(({ nodes }) => nodes > 1)];
+  const rows = HEADLINES.flatMap((id) => findings.find((one) => id.test(one.case.id)) ?? []).map((finding) => [
+    finding.case.title,
+    figureOf(finding.henge, finding.case.unit),
+    ...columns.map((peers) => {
+      const duel = duelOf(report, finding, peers);
+      return duel?.peer ? `${figureOf(duel.peer, finding.case.unit)}: ${duel.result}` : '';
+    }),
+  ]);
+  const [worst] = verdictOf(report).losses;
   const { cpu, cores } = report.machine;
   return blocks(
-    table(['case', 'Henge', 'best peer', 'result'], rows),
-    `${headline}\nMeasured by \`${printable(report.command).replaceAll('`', "'")}\` on ${cores} cores of ` +
-      `${plain(cpu)}${isMerged(report) ? ', with some parts from a later run' : ''}; ` +
-      `[all cases and their conditions](docs/reference/performance.md).`,
-    otherBuildsIn(report).map(plain).join('\n'),
+    table(['case', 'Henge', 'against one Redis', 'against Redis Cluster'], rows),
+    worst?.peer
+      ? plain(`The worst loss of all is "${worst.case.title}", ${worst.result} than ${worst.peer.contender.server}.`)
+      : '',
+    `Measured by \`${printable(report.command).replaceAll('`', "'")}\` on ${cores} cores of ${plain(cpu)}.\n` +
+      '[Performance](docs/reference/performance.md) has all cases, the other peers and the method.',
   );
 }
 
-function rowOf({ case: { title, unit }, henge, peer, result }: Finding, remark = ''): string[] {
-  // The table has no room for the peer's client.
-  const theirs = peer && `${figureOf(peer, unit)}, ${peer.contender.server}`;
-  return [title, figureOf(henge, unit), theirs ?? '', result + remark];
+/** Judges a case against these peers alone. */
+export function duelOf(report: Report, finding: Finding, peers: readonly Contender[]): Finding | undefined {
+  // The other cases of its workload tell whether calls failed, which voids a win.
+  const cases = report.cases.filter(({ workload }) => workload === finding.case.workload);
+  const contenders = [finding.henge.contender, ...peers];
+  return findingsOf({ ...report, cases, contenders }).find((one) => one.case === finding.case);
 }
 
 /** A median of 0 must not read as "never". */

@@ -46,26 +46,24 @@ const MEMORY = contender('memory', { isBaseline: true });
 const appCase = (workload: string, metric: string, rounds: Case['rounds'], changes: Partial<Case> = {}) =>
   rateCase(rounds, { id: `${workload}/${metric}`, workload, metric, title: `${workload}: ${metric}`, ...changes });
 
-test('the README has five figures: the real app first, and the worst loss last', async () => {
-  const even = { henge: around(1), redis: around(1) };
+test('the README has one Redis beside Redis Cluster, each with its best client, and the worst loss', async () => {
   const failed = { title: 'failed writes', unit: '', better: 'lower' } as const;
+  const deployed = { henge: around(8), 'redis/one': around(10), 'redis/slow': around(2), redis: around(4) };
   const cases = [
     ...REPORT.cases,
-    appCase('slow', 'p99', even),
     appCase('kill', 'failedWrites', { henge: [0, 0, 0, 0, 2], redis: around(4000) }, failed),
-    appCase('objects/1x1', 'rate', { henge: around(3), redis: around(1) }),
-    appCase('express-deployed', 'rate', even),
-    appCase('express', 'rate', { henge: around(800), redis: around(1000) }),
+    appCase('objects/1x1', 'rate', { henge: around(3), 'redis/one': around(1), memcached: around(2) }),
+    appCase('express-deployed', 'rate', deployed),
   ];
-  await published({ ...REPORT, cases });
+  const contenders = [...REPORT.contenders, contender('redis/one', { nodes: 1 }), contender('redis/slow')];
+  await published({ ...REPORT, cases, contenders });
   const block = /<!-- Generated.*end -->/s.exec(read('README.md'))?.[0] ?? '';
   expect(block.match(/^\|.*/gm)?.slice(2)).toEqual([
-    '| express: rate | 800 calls/s | 1,000 calls/s, redis | 1.25 × worse |',
-    '| express-deployed: rate | 1 calls/s | 1 calls/s, redis | no difference |',
-    '| objects/1x1: rate | 3 calls/s | 1 calls/s, redis | 3.00 × better |',
-    '| failed writes | 0 (at most 2) | 4,000, redis | better |',
-    '| sessions: p99 | 4 ms | 2 ms, redis | 2.00 × worse, the worst loss |',
+    '| express-deployed: rate | 8 calls/s | 10 calls/s: 1.25 × worse | 4 calls/s: 2.00 × better |',
+    '| objects/1x1: rate | 3 calls/s | 1 calls/s: 3.00 × better |  |',
+    '| failed writes | 0 (at most 2) |  | 4,000: better |',
   ]);
+  expect(block).toContain('The worst loss of all is "sessions: p99", 2.00 × worse than redis.');
 });
 
 test('a real call has one row for each form, with the floor, which is no peer', async () => {
@@ -105,14 +103,15 @@ test.each([
   expect(existsSync(join(root, RESULT))).toBe(refusal === undefined);
 });
 
-test('the README and the page name the parts that are from another build', async () => {
+test('the page names the parts that are from another build', async () => {
   const [base, later] = [join(root, 'base.json'), join(root, 'later.json')];
   writeFileSync(base, JSON.stringify({ ...REPORT, versions: { henge: '1.0.0 (aaa)', node: NODE } }));
   const head = { command: 'compare --only next,join', versions: { henge: '1.0.0 (bbb)', node: NODE } };
   writeFileSync(later, JSON.stringify({ ...REPORT, ...head }));
   await published(await mergeFiles(base, later));
-  for (const path of ['README.md', 'docs/reference/performance.md'])
-    expect(read(path)).toContain('of next, join are from Henge 1.0.0 (bbb); the full run used 1.0.0 (aaa).');
+  expect(read('docs/reference/performance.md')).toContain(
+    'of next, join are from Henge 1.0.0 (bbb); the full run used 1.0.0 (aaa).',
+  );
 });
 
 test('deployed peers stand side by side, each with its best client', async () => {
@@ -180,7 +179,7 @@ test('the stored result is the run without the paths of its output', async () =>
 
 test('an edited page is outdated until it is generated again', async () => {
   await published(REPORT);
-  writeFileSync(join(root, 'README.md'), read('README.md').replace('| 2.00 × worse', '| 2.00 × better'));
+  writeFileSync(join(root, 'README.md'), read('README.md').replace('2.00 × worse', '2.00 × better'));
   expect(await outdatedFiles(root)).toEqual(['README.md']);
   await publish(undefined, root);
   expect(await outdatedFiles(root)).toEqual([]);
@@ -219,6 +218,6 @@ test('names stay text', async () => {
   );
   for (const path of ['docs/reference/performance.md', 'docs/reference/performance.svg', 'README.md'])
     expect(read(path)).not.toContain('<b>');
-  expect(read('README.md')).toContain(String.raw`| \<b\>\|\[a\]\(b)\\u000a\# \$\& \<\!-- Generated: end --\> |`);
+  expect(read('README.md')).toContain(String.raw`"\<b\>\|\[a\]\(b)\\u000a\# \$\& \<\!-- Generated: end --\>"`);
   expect(await outdatedFiles(root)).toEqual([]);
 });
