@@ -8,7 +8,6 @@ import { type Finished, henge } from '../../rig/command.js';
 import { Etcd } from '../../rig/etcd.js';
 import { type Host, type Impairment, Network, type Path } from '../../rig/network/index.js';
 import type { Node, NodeOptions } from '../../rig/node.js';
-import { behindClock, setClock } from '../support/machine-clock.js';
 import { RegistryHost } from './registry.js';
 import type { Way } from './ways.js';
 
@@ -22,6 +21,8 @@ export interface ClusterOptions {
   readonly isHttpLocal: boolean;
   /** Nodes keep their memory in files (`--arena`), which survive a kill. */
   readonly hasArenas: boolean;
+  /** The folder for the cluster's files; the system's temporary folder by default. */
+  readonly parent?: string;
   /** Names of the nodes whose clocks can be set. */
   readonly clocks: string;
   /** The zones of the nodes that have one. */
@@ -46,13 +47,14 @@ export class Cluster extends RigCluster {
     readonly network: Network | undefined,
     private readonly hosts: Map<string, Host>,
     etcd: Etcd | undefined,
+    private readonly clock: typeof import('../support/machine-clock.js') | undefined,
   ) {
-    const { rf, memory, hasArenas } = options;
+    const { rf, memory, hasArenas, parent } = options;
     const words = [`--rf=${rf}`, `--memory=${memory}`, `--grace=${GRACE_MS}ms`, ...(network ? ['--insecure'] : [])];
     const places = Object.fromEntries(
       Object.entries(options.zones).map(([name, zone]) => [name, { words: [`--zone=${zone}`] }]),
     );
-    super({ registry: etcd, hasArenas, places, words: [...words, ...options.words] });
+    super({ registry: etcd, hasArenas, parent, places, words: [...words, ...options.words] });
     this.registry = new RegistryHost(this.path('registry'), etcd);
   }
 
@@ -63,7 +65,9 @@ export class Cluster extends RigCluster {
     const hosts = new Map(network && ['clients', 'registry'].map((name) => [name, network.addLocalHost()]));
     const size = options.registry === 'three etcds' ? 3 : 1;
     const etcd = options.registry === 'folder' ? undefined : await Etcd.start(size, hosts.get('registry')?.ip);
-    const cluster = new Cluster(options, network, hosts, etcd);
+    // The module warns if libfaketime is missing, which concerns only scenarios with clocks.
+    const clock = options.clocks === '' ? undefined : await import('../support/machine-clock.js');
+    const cluster = new Cluster(options, network, hosts, etcd, clock);
     try {
       mkdirSync(cluster.path('registry'));
       if (options.registryDisk > 0) cluster.registry.mount(options.registryDisk);
@@ -88,7 +92,7 @@ export class Cluster extends RigCluster {
   override async add(name: string, options: NodeOptions = {}): Promise<Node> {
     const hasClock = this.options.clocks.includes(name);
     if (hasClock) this.setClock(name, 0);
-    const command = hasClock ? behindClock(this.#clockFile(name)) : [];
+    const command = hasClock && this.clock ? this.clock.behindClock(this.#clockFile(name)) : [];
     return super.add(name, { ...(await this.#machineFor(name)), command, ...options });
   }
 
@@ -114,7 +118,8 @@ export class Cluster extends RigCluster {
 
   /** Sets the clock of a node that is named in `clocks`. */
   setClock(name: string, offsetMs: number): void {
-    setClock(this.#clockFile(name), offsetMs);
+    if (this.clock === undefined) throw new Error('the cluster has no clocks to set');
+    this.clock.setClock(this.#clockFile(name), offsetMs);
   }
 
   /** Runs `henge WORDS --seeds ...` like an operator would, until it exits. */

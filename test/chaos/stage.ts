@@ -51,6 +51,8 @@ export class Stage {
   skewMs = 0;
   /** The clients' process; undefined before the load begins. */
   load: LoadProcess | undefined;
+  /** Names the time from now on, for a benchmark that plays the scenario. */
+  beginPhase: (name: string) => Promise<void> = async () => undefined;
   /** Faults that still last, by the node's name, `network`, or their text. */
   readonly #lasting = new Map<string, Fault>();
 

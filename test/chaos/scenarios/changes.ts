@@ -1,4 +1,5 @@
 /** Members that join, leave and are replaced, and machines that die for good meanwhile. */
+import { rmSync } from 'node:fs';
 import type { Scenario } from '../scenario.js';
 import type { Stage } from '../stage.js';
 
@@ -17,7 +18,40 @@ function withCopies(scenario: (names: string) => Scenario, spare = 1): Scenario[
   });
 }
 
+/**
+ * Every kind of planned change, on the nodes a, b and c with arenas. A cycle ends with the members and weights that it
+ * began with, and never restarts a or b. Each step resolves when the cluster is whole.
+ */
+export function cycleOf(stage: Stage, cycle: number): { readonly label: string; make(): Promise<void> }[] {
+  const guest = `n${cycle}`;
+  const isEmptied = cycle % 2 === 0;
+  const drain = async () => {
+    await stage.drain(guest);
+    rmSync(stage.cluster.arenaOf(guest), { force: true });
+  };
+  const restart = async () => {
+    await stage.stop('c');
+    if (isEmptied) stage.loseArena('c');
+    await stage.start('c');
+  };
+  return Object.entries({
+    [`${guest} joins`]: () => stage.join(guest),
+    'b gets weight 2': () => stage.operate('weight', 'b', '2'),
+    [`${guest} drains`]: drain,
+    'b gets weight 1': () => stage.operate('weight', 'b', '1'),
+    [`c restarts ${isEmptied ? 'empty' : 'with its data'}`]: restart,
+  }).map(([label, change]) => ({ label, make: () => change().then(() => stage.becomesWhole(label)) }));
+}
+
 export const changes: readonly Scenario[] = [
+  {
+    name: 'cycle-of-changes',
+    about: 'A join, two changes of weight, a drain and a restart, one after the other. No call fails.',
+    cluster: { hasArenas: true },
+    play: async (stage) => {
+      for (const { make } of cycleOf(stage, stage.random.pick([1, 2]))) await make();
+    },
+  },
   {
     name: 'join-and-drain',
     about: 'A node joins and another one leaves. No call fails.',
