@@ -2,109 +2,123 @@
 import { HEAVY_COMMANDS } from './redis/heavy-commands.js';
 
 /** A bound on a figure's value, or with ` x` on its ratio. */
-type Goal = `at ${'least' | 'most'} ${string}`;
+type Bound = `at ${'least' | 'most'} ${string}`;
+
+interface Goal {
+  /**
+   * A goal of `correctness` must hold in every round and on every machine, or the command fails. A goal of
+   * `performance` is about speed or size, and only the report tells whether its median held.
+   */
+  readonly kind: 'correctness' | 'performance';
+  readonly bound: Bound;
+}
+
+const correctness = (bound: Bound): Goal => ({ kind: 'correctness', bound });
+const performance = (bound: Bound): Goal => ({ kind: 'performance', bound });
+/** For lost, stale or failed calls, and the like. */
+const NONE = correctness(valueAtMost(0));
 
 const GOALS: ReadonlyMap<string, Goal> = new Map([
-  ['client.inflight64', ratioAtLeast(3.5)],
-  ['client.inflight512', ratioAtLeast(6)],
-  ['client.cpu', ratioAtMost(0.25)],
-  ['client.depth1', ratioAtMost(1.15)],
-  ['client.kill.lost', valueAtMost(0)],
-  ['client.kill.hung', valueAtMost(0)],
-  ['client.kill.mismarked', valueAtMost(0)],
-  ['client.kill.outside', valueAtMost(0)],
-  ['values.row', ratioAtLeast(3)],
-  ['values.rows20', ratioAtLeast(2)],
-  ['values.getOrSet', ratioAtLeast(2)],
-  ['values.response', ratioAtLeast(1)],
-  ['values.dictionary', ratioAtLeast(1)],
-  ['values.rows500', ratioAtLeast(3)],
-  ['values.text', ratioAtLeast(2)],
+  ['client.inflight64', performance(ratioAtLeast(3.5))],
+  ['client.inflight512', performance(ratioAtLeast(6))],
+  ['client.cpu', performance(ratioAtMost(0.25))],
+  ['client.depth1', performance(ratioAtMost(1.15))],
+  ['client.kill.lost', NONE],
+  ['client.kill.hung', NONE],
+  ['client.kill.mismarked', NONE],
+  ['client.kill.outside', NONE],
+  ['values.row', performance(ratioAtLeast(3))],
+  ['values.rows20', performance(ratioAtLeast(2))],
+  ['values.getOrSet', performance(ratioAtLeast(2))],
+  ['values.response', performance(ratioAtLeast(1))],
+  ['values.dictionary', performance(ratioAtLeast(1))],
+  ['values.rows500', performance(ratioAtLeast(3))],
+  ['values.text', performance(ratioAtLeast(2))],
   ...['ascii', 'german', 'japanese', 'emoji', 'article', 'largeAscii', 'largeGerman', 'largeJapanese'].map(
-    (text): [string, Goal] => [`text.${text}.read`, ratioAtLeast(2)],
+    (text): [string, Goal] => [`text.${text}.read`, performance(ratioAtLeast(2))],
   ),
-  ['node.depth1', ratioAtLeast(1.3)],
-  ['node.depth4', ratioAtLeast(1.8)],
-  ['node.depth32', ratioAtLeast(3)],
-  ['node.cpu1', ratioAtLeast(1.4)],
-  ['node.cpu32', ratioAtLeast(3.5)],
+  ['node.depth1', performance(ratioAtLeast(1.3))],
+  ['node.depth4', performance(ratioAtLeast(1.8))],
+  ['node.depth32', performance(ratioAtLeast(3))],
+  ['node.cpu1', performance(ratioAtLeast(1.4))],
+  ['node.cpu32', performance(ratioAtLeast(3.5))],
   ...redisGoals(),
-  ['tags.invalidate', ratioAtMost(1.25)],
-  ['tags.read.named3', ratioAtLeast(0.6)],
-  ['tags.trips.named3', valueAtMost(1)],
-  ['tls.inflight64', ratioAtLeast(0.75)],
-  ['tls.depth32', ratioAtLeast(0.6)],
+  ['tags.invalidate', performance(ratioAtMost(1.25))],
+  ['tags.read.named3', performance(ratioAtLeast(0.6))],
+  ['tags.trips.named3', performance(valueAtMost(1))],
+  ['tls.inflight64', performance(ratioAtLeast(0.75))],
+  ['tls.depth32', performance(ratioAtLeast(0.6))],
   ...abuseGoals(),
-  ...HEAVY_COMMANDS.map(({ name }): [string, Goal] => [`heavy.${name}.p99`, valueAtMost(20)]),
-  ['express.route', ratioAtLeast(1.3)],
-  ['import.keys', 'at least 100000'],
-  ['import.follow.differences', valueAtMost(0)],
-  ['memory.item', valueAtMost(140)],
-  ['hits.misses', ratioAtMost(0.93)],
-  ['hits.misses.worst', ratioAtMost(1.01)],
-  ['curve.error', valueAtMost(2)],
+  ...HEAVY_COMMANDS.map(({ name }): [string, Goal] => [`heavy.${name}.p99`, performance(valueAtMost(20))]),
+  ['express.route', performance(ratioAtLeast(1.3))],
+  ['import.keys', performance('at least 100000')],
+  ['import.follow.differences', NONE],
+  ['memory.item', performance(valueAtMost(140))],
+  ['hits.misses', performance(ratioAtMost(0.93))],
+  ['hits.misses.worst', performance(ratioAtMost(1.01))],
+  ['curve.error', performance(valueAtMost(2))],
   ...evictionGoals(),
-  ['ring.peakToMean', valueAtMost(1.05)],
-  ['ring.joinMoves32', valueAtMost(1.08)],
-  ['ring.joinMoves100', valueAtMost(1.5)],
-  ['ring.build100', valueAtMost(250)],
-  ['ring.lookup', valueAtMost(100)],
-  ['replication.cpu', ratioAtMost(1.1)],
-  ['replication.primaryCpu', ratioAtMost(1.67)],
-  ['replication.quorum.p50', ratioAtMost(2.2)],
-  ['replication.away.restored', valueAtMost(10_000)],
-  ['replication.away.sent', ratioAtMost(3)],
-  ['replication.away.copiesMissing', valueAtMost(0)],
-  ['rebalance.speed', ratioAtLeast(10)],
-  ['rebalance.speed.loaded', ratioAtLeast(10)],
+  ['ring.peakToMean', performance(valueAtMost(1.05))],
+  ['ring.joinMoves32', performance(valueAtMost(1.08))],
+  ['ring.joinMoves100', performance(valueAtMost(1.5))],
+  ['ring.build100', performance(valueAtMost(250))],
+  ['ring.lookup', performance(valueAtMost(100))],
+  ['replication.cpu', performance(ratioAtMost(1.1))],
+  ['replication.primaryCpu', performance(ratioAtMost(1.67))],
+  ['replication.quorum.p50', performance(ratioAtMost(2.2))],
+  ['replication.away.restored', performance(valueAtMost(10_000))],
+  ['replication.away.sent', performance(ratioAtMost(3))],
+  ['replication.away.copiesMissing', NONE],
+  ['rebalance.speed', performance(ratioAtLeast(10))],
+  ['rebalance.speed.loaded', performance(ratioAtLeast(10))],
   ...contractGoals(),
-  ['rebalance.contract.failed', valueAtMost(0)],
-  ['rebalance.contract.redirects', valueAtMost(0)],
-  ['rebalance.contract.lost', valueAtMost(0)],
-  ['rebalance.contract.foreign', valueAtMost(0)],
-  ['rebalance.contract.stale', valueAtMost(0)],
-  ['rebalance.contract.sealed', valueAtMost(20)],
-  ['rebalance.restart.failed', valueAtMost(0)],
-  ['rebalance.restart.lost', valueAtMost(0)],
-  ['rebalance.restart.hits', ratioAtLeast(0.99)],
-  ['rebalance.restart.sent', ratioAtMost(0.05)],
+  ['rebalance.contract.failed', NONE],
+  ['rebalance.contract.redirects', NONE],
+  ['rebalance.contract.lost', NONE],
+  ['rebalance.contract.foreign', NONE],
+  ['rebalance.contract.stale', NONE],
+  ['rebalance.contract.sealed', performance(valueAtMost(20))],
+  ['rebalance.restart.failed', NONE],
+  ['rebalance.restart.lost', NONE],
+  ['rebalance.restart.hits', correctness(ratioAtLeast(0.99))],
+  ['rebalance.restart.sent', performance(ratioAtMost(0.05))],
   ...scaleGoals(),
   ...outageGoals(),
   ...regionGoals(),
-  ['hotKeys.zipf', valueAtMost(1.25)],
-  ['hotKeys.single', valueAtMost(1.25)],
-  ['locks.pass.p50', valueAtMost(5)],
-  ['locks.pass100.p50', valueAtMost(5)],
-  ['stampede.loads', valueAtMost(1)],
-  ['stampede.failed', valueAtMost(0)],
-  ['stampede.slowest', valueAtMost(260)],
-  ['stampede.killed.loads', valueAtMost(2)],
-  ['stampede.killed.failed', valueAtMost(0)],
-  ['failover.kill.failedReads', valueAtMost(0)],
-  ['failover.kill.resumed', valueAtMost(4_000)],
-  ['failover.kill.lost.quorum', valueAtMost(0)],
-  ['failover.kill.etcd.failedReads', valueAtMost(0)],
-  ['failover.kill.etcd.resumed', valueAtMost(1_000)],
-  ['failover.kill.etcd.lost.quorum', valueAtMost(0)],
-  ['failover.kill.etcd.coordinator.failedReads', valueAtMost(0)],
-  ['failover.kill.etcd.coordinator.resumed', valueAtMost(1_000)],
-  ['failover.kill.etcd.coordinator.lost.quorum', valueAtMost(0)],
-  ['failover.two.epochs', valueAtMost(1)],
-  ['failover.two.copiesMissing', valueAtMost(0)],
-  ['failover.two.possibleLoss.wrong', valueAtMost(0)],
-  ['failover.two.lost.others', valueAtMost(0)],
-  ['failover.primary.failedReads', valueAtMost(0)],
-  ['failover.primary.lost', valueAtMost(0)],
-  ['failover.primary.newMemories', valueAtMost(0)],
-  ['failover.etcd.serve.failedReads', valueAtMost(0)],
-  ['failover.etcd.serve.failedWrites', valueAtMost(0)],
-  ['failover.etcd.serve.lost', valueAtMost(0)],
-  ['failover.etcd.serve.failoverAfter', valueAtMost(6_000)],
-  ['failover.etcd.fence.failedReads', valueAtMost(0)],
-  ['failover.etcd.fence.lost', valueAtMost(0)],
-  ['failover.etcd.fence.stopped', valueAtMost(3_000)],
-  ['failover.etcd.fence.resumed', valueAtMost(5_000)],
-  ['failover.etcd.fence.failoverAfter', valueAtMost(6_000)],
+  ['hotKeys.zipf', performance(valueAtMost(1.25))],
+  ['hotKeys.single', performance(valueAtMost(1.25))],
+  ['locks.pass.p50', performance(valueAtMost(5))],
+  ['locks.pass100.p50', performance(valueAtMost(5))],
+  ['stampede.loads', correctness(valueAtMost(1))],
+  ['stampede.failed', NONE],
+  ['stampede.slowest', performance(valueAtMost(260))],
+  ['stampede.killed.loads', correctness(valueAtMost(2))],
+  ['stampede.killed.failed', NONE],
+  ['failover.kill.failedReads', NONE],
+  ['failover.kill.resumed', performance(valueAtMost(4_000))],
+  ['failover.kill.lost.quorum', NONE],
+  ['failover.kill.etcd.failedReads', NONE],
+  ['failover.kill.etcd.resumed', performance(valueAtMost(1_000))],
+  ['failover.kill.etcd.lost.quorum', NONE],
+  ['failover.kill.etcd.coordinator.failedReads', NONE],
+  ['failover.kill.etcd.coordinator.resumed', performance(valueAtMost(1_000))],
+  ['failover.kill.etcd.coordinator.lost.quorum', NONE],
+  ['failover.two.epochs', performance(valueAtMost(1))],
+  ['failover.two.copiesMissing', NONE],
+  ['failover.two.possibleLoss.wrong', NONE],
+  ['failover.two.lost.others', NONE],
+  ['failover.primary.failedReads', NONE],
+  ['failover.primary.lost', NONE],
+  ['failover.primary.newMemories', NONE],
+  ['failover.etcd.serve.failedReads', NONE],
+  ['failover.etcd.serve.failedWrites', NONE],
+  ['failover.etcd.serve.lost', NONE],
+  ['failover.etcd.serve.failoverAfter', performance(valueAtMost(6_000))],
+  ['failover.etcd.fence.failedReads', NONE],
+  ['failover.etcd.fence.lost', NONE],
+  ['failover.etcd.fence.stopped', correctness(valueAtMost(3_000))],
+  ['failover.etcd.fence.resumed', performance(valueAtMost(5_000))],
+  ['failover.etcd.fence.failoverAfter', performance(valueAtMost(6_000))],
 ]);
 
 export function goalOf(id: string): Goal | undefined {
@@ -116,10 +130,10 @@ function evictionGoals(): [string, Goal][] {
   const loads = ['100.depth1', '100.depth32', '4000.depth1', '4000.depth32'];
   return [
     ...loads.flatMap((load): [string, Goal][] => [
-      [`eviction.${load}`, ratioAtLeast(0.8)],
-      [`eviction.${load}.p99`, ratioAtMost(1.5)],
+      [`eviction.${load}`, performance(ratioAtLeast(0.8))],
+      [`eviction.${load}.p99`, performance(ratioAtMost(1.5))],
     ]),
-    ['eviction.failover.hits', ratioAtLeast(0.98)],
+    ['eviction.failover.hits', performance(ratioAtLeast(0.98))],
   ];
 }
 
@@ -127,14 +141,14 @@ function evictionGoals(): [string, Goal][] {
 function redisGoals(): [string, Goal][] {
   return [
     ...['set', 'get', 'incr'].flatMap((test): [string, Goal][] => [
-      [`redis.${test}.depth1`, ratioAtLeast(1.1)],
-      [`redis.${test}.depth16`, ratioAtLeast(1.5)],
-      [`redis.forwarded.${test}`, ratioAtLeast(0.5)],
+      [`redis.${test}.depth1`, performance(ratioAtLeast(1.1))],
+      [`redis.${test}.depth16`, performance(ratioAtLeast(1.5))],
+      [`redis.forwarded.${test}`, performance(ratioAtLeast(0.5))],
     ]),
-    ['redis.evalsha.depth1', ratioAtLeast(0.5)],
-    ['redis.evalsha.depth16', ratioAtLeast(0.5)],
-    ['redis.forwarded.client', ratioAtLeast(0.5)],
-    ...[1, 16, 256].map((depth): [string, Goal] => [`channels.node.depth${depth}`, ratioAtLeast(1.2)]),
+    ['redis.evalsha.depth1', performance(ratioAtLeast(0.5))],
+    ['redis.evalsha.depth16', performance(ratioAtLeast(0.5))],
+    ['redis.forwarded.client', performance(ratioAtLeast(0.5))],
+    ...[1, 16, 256].map((depth): [string, Goal] => [`channels.node.depth${depth}`, performance(ratioAtLeast(1.2))]),
   ];
 }
 
@@ -142,8 +156,8 @@ function redisGoals(): [string, Goal][] {
 function abuseGoals(): [string, Goal][] {
   const kinds = ['passwords', 'certificates', 'replays', 'roles', 'floods'];
   return kinds.flatMap((kind): [string, Goal][] => [
-    [`abuse.${kind}.gotIn`, valueAtMost(0)],
-    [`abuse.${kind}.p99`, ratioAtMost(2)],
+    [`abuse.${kind}.gotIn`, NONE],
+    [`abuse.${kind}.p99`, performance(ratioAtMost(2))],
   ]);
 }
 
@@ -151,19 +165,19 @@ function abuseGoals(): [string, Goal][] {
 function contractGoals(): [string, Goal][] {
   const changes = ['join', 'drain', 'weight', 'swap'].flatMap((change) => [`${change}.mixed`, `${change}.writes`]);
   return changes.flatMap((change): [string, Goal][] => [
-    [`rebalance.contract.${change}.p99`, ratioAtMost(2)],
-    [`rebalance.contract.${change}.moved`, ratioAtMost(1.08)],
+    [`rebalance.contract.${change}.p99`, performance(ratioAtMost(2))],
+    [`rebalance.contract.${change}.moved`, performance(ratioAtMost(1.08))],
   ]);
 }
 
 /** A join under load is quick and hardly noticed, and no data set loses anything. */
 function scaleGoals(): [string, Goal][] {
   const none = (name: string, counts: readonly string[]) =>
-    counts.map((count): [string, Goal] => [`scale.${name}.${count}`, valueAtMost(0)]);
+    counts.map((count): [string, Goal] => [`scale.${name}.${count}`, NONE]);
   return [
     ...['join', 'delayed'].flatMap((name): [string, Goal][] => [
-      [`scale.${name}.speed`, 'at least 150,000'],
-      [`scale.${name}.p99`, ratioAtMost(2)],
+      [`scale.${name}.speed`, performance('at least 150,000')],
+      [`scale.${name}.p99`, performance(ratioAtMost(2))],
       ...none(name, ['failed', 'missing']),
     ]),
     ...['plain', 'tags1', 'tags20', 'tags1000'].flatMap((name) => none(name, ['missing', 'evicted', 'failed'])),
@@ -174,7 +188,7 @@ function scaleGoals(): [string, Goal][] {
 function outageGoals(): [string, Goal][] {
   const calls = ['get', 'set', 'getOrSet'].flatMap((call) => [`${call}.second5`, `${call}.second30`]);
   return ['3of3', '2of3', '1of3'].flatMap((killed) =>
-    calls.map((call): [string, Goal] => [`outage.${killed}.${call}.p50`, valueAtMost(5)]),
+    calls.map((call): [string, Goal] => [`outage.${killed}.${call}.p50`, performance(valueAtMost(5))]),
   );
 }
 
@@ -183,21 +197,21 @@ function regionGoals(): [string, Goal][] {
   const unshared = ['get', 'set'].flatMap((call) => [`${call}.inflight1`, `${call}.inflight512`]);
   const none = ['arrival.gaps', 'burst.failed', 'faults.cut.failed', 'faults.old', 'faults.gaps', 'faults.cleared'];
   return [
-    ['regions.arrival.rate10000.p99', valueAtMost(50)],
-    ...[1, 64, 512].map((calls): [string, Goal] => [`regions.writes.inflight${calls}`, ratioAtLeast(0.5)]),
-    ...unshared.map((load): [string, Goal] => [`regions.unshared.${load}`, ratioAtLeast(0.95)]),
-    ...none.map((count): [string, Goal] => [`regions.${count}`, valueAtMost(0)]),
+    ['regions.arrival.rate10000.p99', performance(valueAtMost(50))],
+    ...[1, 64, 512].map((calls): [string, Goal] => [`regions.writes.inflight${calls}`, performance(ratioAtLeast(0.5))]),
+    ...unshared.map((load): [string, Goal] => [`regions.unshared.${load}`, performance(ratioAtLeast(0.95))]),
+    ...none.map((count): [string, Goal] => [`regions.${count}`, NONE]),
   ];
 }
 
-function ratioAtLeast(limit: number): Goal {
+function ratioAtLeast(limit: number): Bound {
   return `at least ${limit} x`;
 }
 
-function ratioAtMost(limit: number): Goal {
+function ratioAtMost(limit: number): Bound {
   return `at most ${limit} x`;
 }
 
-function valueAtMost(limit: number): Goal {
+function valueAtMost(limit: number): Bound {
   return `at most ${limit}`;
 }

@@ -42,7 +42,8 @@ SUITE is a suite of the list, or one of the parts in its brackets.
   --kill      for client: kills workers under the load instead
   --memory    for large: the size of the node; 12gb by default, or 512mb with --quick
 
-The exit status is 0 when the run is complete, whatever its figures; 1 when it failed; 2 for wrong usage.`;
+The exit status is 1 when a part fails or misses a goal of correctness, such as that no write is lost, and 2 for
+wrong usage. A missed goal of speed or size leaves it at 0.`;
 
 const OPTIONS = {
   quick: { type: 'boolean' },
@@ -112,12 +113,12 @@ async function runCompare(): Promise<number> {
   const comparison = await planComparison(values);
   checkOutputs(comparison.workloads.map(({ source }) => source));
   const manner = { command, isTiny: Boolean(values.tiny), isOffline };
-  const { report, isComplete } = await withContext(choices, async (context, versions) => {
+  const { report, failures } = await withContext(choices, async (context, versions) => {
     const compared = await compare(context, comparison, manner);
     return { ...compared, report: { ...compared.report, versions } };
   });
   await writeReport(report, values);
-  return isComplete ? 0 : 1;
+  return statusOf(failures);
 }
 
 async function merge([base = '', parts = '']: readonly string[]): Promise<number> {
@@ -143,12 +144,17 @@ async function runSuite(suite: string): Promise<number> {
   checkOutputs();
   putOnPath(peers, { isOffline });
   const run = { suite, at: new Date().toISOString(), command, isQuick: choices.isQuick, machine: describeMachine() };
-  const { report, isComplete } = await withContext({ ...choices, only }, async (context, versions) => {
+  const { report, failures } = await withContext({ ...choices, only }, async (context, versions) => {
     const { measurements, failures } = await runParts(context, parts);
-    return { report: reportOf({ ...run, versions, notes: failures }, measurements), isComplete: failures.length === 0 };
+    return { report: reportOf({ ...run, versions, notes: failures }, measurements), failures };
   });
   await writeReport(report, values);
-  return isComplete ? 0 : 1;
+  return statusOf(failures);
+}
+
+function statusOf(failures: readonly string[]): number {
+  for (const failure of failures) console.error(`FAILED: ${failure}`);
+  return failures.length === 0 ? 0 : 1;
 }
 
 function checkOutputs(inputs?: readonly string[]): void {

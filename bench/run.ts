@@ -4,6 +4,7 @@ import { constants } from 'node:os';
 import { CleanUps } from './clean-ups.js';
 import { within } from './compare/part.js';
 import type { Context, Measurement, Suite } from './suite.js';
+import { missedCorrectness } from './suite-report.js';
 import { hengeVersion } from './versions.js';
 
 export type Choices = Pick<Context, 'isQuick' | 'tracesFolder' | 'isKilling' | 'memory' | 'only'>;
@@ -37,7 +38,10 @@ export async function withContext<T>(
   }
 }
 
-/** Each part stops its servers before the next begins. One that fails does not cost the figures of the others. */
+/**
+ * Each part stops its servers before the next begins. One that fails does not cost the figures of the others. A missed
+ * goal of correctness is a failure too.
+ */
 export async function runParts(
   context: Context,
   parts: readonly Suite[],
@@ -53,5 +57,5 @@ export async function runParts(
       failures.push(`The part ${part.name} failed: ${error}`);
     }
   }
-  return { measurements, failures };
+  return { measurements, failures: [...failures, ...missedCorrectness(measurements)] };
 }

@@ -15,6 +15,21 @@ export function reportOf(run: SuiteRun, measurements: readonly Measurement[]): S
       throw new RangeError(`${id} has ${values.length} rounds of ours and ${against.values.length} of theirs`);
     }
   }
-  const cases = measurements.map((measurement) => caseOf(measurement, goalOf(measurement.id)));
+  const cases = measurements.map((measurement) => caseOf(measurement, goalOf(measurement.id)?.bound));
   return { ...suiteReport(run, cases), figures: cases.map((measured) => figureOf(measured, run.command)) };
+}
+
+/** A sentence for each goal of correctness that any round missed. */
+export function missedCorrectness(measurements: readonly Measurement[]): string[] {
+  return measurements.flatMap((measurement) => {
+    const { id, unit, values, against } = measurement;
+    const goal = goalOf(id);
+    if (goal?.kind !== 'correctness') return [];
+    const missed = values.filter((value, round) => {
+      const theirs = against && { against: { ...against, values: against.values.slice(round, round + 1) } };
+      return !figureOf(caseOf({ ...measurement, values: [value], ...theirs }, goal.bound), '').isHeld;
+    });
+    if (missed.length === 0) return [];
+    return [`${id} missed its goal of correctness, ${goal.bound}: ${missed.join(', ')} ${unit}.`];
+  });
 }

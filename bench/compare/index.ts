@@ -12,6 +12,7 @@ import { UsageError } from '../command-line.js';
 import type { Context } from '../suite.js';
 import { APP_PARTS } from './apps/index.js';
 import { HENGE, INSTALL, isOutdated, NEWEST, PEERS, type Program, provideProgram, TWIN } from './contenders/index.js';
+import { brokenGuarantees } from './guarantees.js';
 import { runLimited } from './limit.js';
 import type { CompareContext, Part, PartResult } from './part.js';
 import { FIXED_PARTS, TIMED_PARTS } from './parts/index.js';
@@ -81,12 +82,12 @@ function listOf<Name extends string>(flag: string, text: string, known: readonly
   return known.filter((name) => names.includes(name));
 }
 
-/** A part that fails is named in the report's notes, and the others still run. */
+/** A part that fails is named in the report's notes, and the others still run. So is a broken guarantee. */
 export async function compare(
   outer: Context,
   { parts, workloads, opponents }: Comparison,
   { command, isTiny, isOffline }: Manner,
-): Promise<{ readonly report: Omit<Report, 'versions'>; readonly isComplete: boolean }> {
+): Promise<{ readonly report: Omit<Report, 'versions'>; readonly failures: readonly string[] }> {
   const at = new Date().toISOString();
   const { programs, skipped, notes } = gather(outer, opponents, isOffline);
   for (const line of workloads.flatMap(({ traceNotes = [] }) => traceNotes)) {
@@ -112,7 +113,7 @@ export async function compare(
   }
 
   const results: PartResult[] = [{ notes }];
-  let isComplete = true;
+  const failures: string[] = [];
   for (const [index, part] of parts.entries()) {
     if (isInterrupted) break;
     progress.beginPart(part.name);
@@ -124,12 +125,15 @@ export async function compare(
       const note = `The part "${part.name}" failed and is missing: ${(error as Error).message}`;
       progress.note(note);
       results.push({ notes: [note] });
-      isComplete = false;
+      failures.push(note);
     }
   }
   progress.close();
+  const broken = brokenGuarantees(merge(results));
+  results.push({ notes: broken });
+  failures.push(...broken);
   const head = { format: FORMAT, kind: 'compare', at, command, isQuick: outer.isQuick } as const;
-  return { report: { ...head, machine: describeMachine(), skipped, ...merge(results) }, isComplete };
+  return { report: { ...head, machine: describeMachine(), skipped, ...merge(results) }, failures };
 }
 
 function gather(context: Context, opponents: Comparison['opponents'], isOffline: boolean) {

@@ -77,7 +77,7 @@ describe('a figure', () => {
   });
 
   test('it is compared with the goal of its id', () => {
-    expect(toFigure(measurement, 'command')).toMatchObject({ goal: goalOf(measurement.id), isHeld: false });
+    expect(toFigure(measurement, 'command')).toMatchObject({ goal: goalOf(measurement.id)?.bound, isHeld: false });
     const faster = { ...measurement, values: [10_000, 20_000, 30_000] };
     expect(toFigure(faster, 'command').isHeld).toBe(true);
   });
