@@ -1,18 +1,21 @@
 /**
  * The suites by topic. A suite has one or more parts. Each part can also be run alone, by its name or with `--only`,
- * and every released name of a suite is the name of a part.
+ * and every released name of a suite is the name of a part. Those in aliases/ give their released figures with the
+ * servers and loads of `compare`, or with the faults of the chaos suite.
  */
 import { columns } from '../src/bench/report/wording.js';
 import { abuseSuite } from './abuse.js';
+import { clientSuite, textSuite, valuesSuite } from './aliases/clients.js';
+import { expressSuite } from './aliases/express.js';
+import { failoverSuite } from './aliases/failover.js';
+import { memorySuite } from './aliases/memory.js';
+import { rebalanceSuite } from './aliases/rebalance.js';
 import { channelsSuite } from './channels.js';
-import { clientSuite } from './client.js';
 import { codecSuite } from './codec.js';
 import { UsageError } from './command-line.js';
 import { PEERS, type Peer } from './compare/contenders/index.js';
 import { curveSuite } from './curve.js';
 import { evictionSuite } from './eviction.js';
-import { expressSuite } from './express.js';
-import { failoverSuite } from './failover.js';
 import { hotKeysSuite } from './features/hot-keys.js';
 import { loadsSuite } from './features/loads.js';
 import { locksSuite } from './features/locks.js';
@@ -26,10 +29,8 @@ import { httpSuite } from './http.js';
 import { importSuite } from './import.js';
 import { largeSuite } from './large.js';
 import { membersSuite } from './members.js';
-import { memorySuite } from './memory.js';
 import { nodeSuite } from './node.js';
 import { outageSuite } from './outage.js';
-import { rebalanceSuite } from './rebalance.js';
 import { redisSuite } from './redis.js';
 import { regionsSuite } from './regions.js';
 import { replicationSuite } from './replication.js';
@@ -38,9 +39,7 @@ import type { Choices } from './run.js';
 import { scaleSuite } from './scale.js';
 import { strainSuite } from './strain.js';
 import type { Suite } from './suite.js';
-import { textSuite } from './text.js';
 import { tlsSuite } from './tls.js';
-import { valuesSuite } from './values.js';
 
 interface SuiteGroup {
   readonly name: string;

@@ -1,4 +1,10 @@
-/** Messages delivered to 100 subscribers of the Redis port: one node against Redis, and three against Redis Cluster. */
+/**
+ * Messages delivered to 100 subscribers of the Redis port: one node against Redis, and three against Redis Cluster.
+ *
+ * `depthN` counts the deliveries a second while each publisher sends N messages at a time, and `.cpu` is the servers'
+ * time for one. A round fails if a message is missing. If a round's line shows the generator near 100 %, only the CPU
+ * time compares the servers.
+ */
 import { formatNumber } from '../src/bench/report/index.js';
 import { findProgram, HENGE, INSTALL, type Servers, startServers } from './compare/contenders/index.js';
 import { runScript } from './load/child.js';

@@ -8,11 +8,11 @@
 import { parseSize } from '../src/formats/units.js';
 import { Henge } from '../src/index.js';
 import { UsageError } from './command-line.js';
-import { failed, figure, sum, tell } from './failover/load.js';
 import { findItems, KEY_BYTES, MEAN_ITEM_BYTES, sampleOf, setItems, valueBytesOf } from './large/items.js';
 import type { PacedOptions } from './load/paced.js';
 import { PacedProcess } from './load/paced-process.js';
-import { begun, ended } from './rebalance/change.js';
+import { failed, figure, sum, tell } from './load/phases.js';
+import { begun, ended } from './measure/change.js';
 import type { Context, Measurement, Suite } from './suite.js';
 import { BenchCluster } from './targets/cluster.js';
 

@@ -1,4 +1,10 @@
-/** The Redis port against Redis itself, and what forwarding costs. */
+/**
+ * The Redis port against Redis itself, and what forwarding costs.
+ *
+ * redis-benchmark has one thread, and may be what limits a rate. So each rate comes with a figure `.cpu`, the servers'
+ * CPU time per request, whose ratio is above 1 if Henge, or the forwarded side, needs less. On two cores the
+ * forwarding node and the leader share one.
+ */
 import { againstRedis, limiterScript } from './redis/against-redis.js';
 import { forwarding } from './redis/forwarding.js';
 import { measureCases, type Suite } from './suite.js';

@@ -1,4 +1,10 @@
-/** Two regions of three nodes that follow each other: what the links cost, and whether they survive faults. */
+/**
+ * Two regions of three nodes that follow each other: what the links cost, and whether they survive faults.
+ *
+ * `arrival` and `faults` run in network namespaces, with TLS and a round trip of 80 ms, which needs root, `ip` and
+ * `nft`. Without those, `arrival` runs on loopback and `faults` is skipped. An arrival is the time from the
+ * acknowledgement of a delete to its event in the other region, less the 40 ms on the way.
+ */
 
 import { obstacleToShaping } from '../rig/network/index.js';
 import { within } from './compare/part.js';

@@ -4,13 +4,13 @@
  * The replication factor is 2, and every node has memory for all keys, so any eviction is a defect. The delay of the
  * case `delayed` comes from a proxy on the same machine, which takes processor time from the nodes.
  */
-import { joinFigures } from './scale/join.js';
+import { largeJoinFigures } from './aliases/joins.js';
 import { stepFigures } from './scale/steps.js';
 import { type Case, measureCases, type Suite } from './suite.js';
 
 const join = (name: string, roundTripMs: number): Case => ({
   name,
-  measure: (context) => joinFigures(context, `scale.${name}`, roundTripMs),
+  measure: (context) => largeJoinFigures(context, `scale.${name}`, roundTripMs),
 });
 
 const steps = (name: string, tags: number, keys: number, quickKeys: number): Case => ({

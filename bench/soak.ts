@@ -1,7 +1,7 @@
 /**
- * A long run of mixed, checked calls while the members keep changing (soak/mix.ts, soak/changes.ts). No call may fail,
- * and no node may be demoted. After each cycle of changes the cluster rests, and memory and latency are read
- * (soak/drift.ts).
+ * The chaos suite's cycle of changes, repeated for a long time. No call may fail, and no node may be demoted. After
+ * each cycle the cluster rests, and memory and latency are read (soak/drift.ts). The load (soak/mix.ts) keeps no
+ * history, which would hide a leak in the client.
  */
 
 import { readFileSync, statfsSync } from 'node:fs';
@@ -12,18 +12,22 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { descendants } from '../rig/process.js';
 import { describeMachine, FORMAT, median, type Report, type Timeline } from '../src/bench/report/index.js';
 import { Henge } from '../src/index.js';
-import { cycleOf, LASTING, RF, settled } from './soak/changes.js';
+import { cycleOf } from '../test/chaos/scenarios/changes.js';
+import type { Stage } from '../test/chaos/stage.js';
+import { checkStage, openStage } from './aliases/chaos.js';
 import { type Failure, RATE, SAMPLE_MS, SoakClient, type Totals } from './soak/client.js';
 import { driftCases, driftCurves, driftNotes, type Reading } from './soak/drift.js';
 import { MIX } from './soak/mix.js';
 import type { Context } from './suite.js';
-import { BenchCluster } from './targets/cluster.js';
 import { total } from './targets/copies.js';
 import { hengeVersion } from './versions.js';
 
 const MIB = 1024 * 1024;
 const MEMORY_MIB = 64;
 const NODES = 3;
+const RF = 2;
+/** These never restart, so a leak has the whole run to show in them. */
+const LASTING = ['a', 'b'];
 const ID = 'henge';
 const MINUTE_MS = 60_000;
 /** The pause after each change, and the rest after each cycle. */
@@ -32,13 +36,13 @@ const TIMES_QUICK = { pauseMs: 0, restMs: 2_000 };
 
 export async function runSoak(context: Context, { minutes }: { readonly minutes: number }): Promise<Report> {
   const at = new Date().toISOString();
-  const options = { nodes: NODES, rf: RF, memory: `${MEMORY_MIB}mb`, hasArenas: true, parent: arenaFolder() };
-  const cluster = await BenchCluster.start(context, options);
+  const options = { rf: RF, memory: `${MEMORY_MIB}mb`, hasArenas: true, parent: arenaFolder() };
+  const stage = await openStage(context, options);
+  const { cluster } = stage;
   const observer = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 30_000 });
   context.defer(() => observer.close());
-  await settled(cluster, observer, { a: 1, b: 1, c: 1 });
   const client = await SoakClient.start(context, cluster.seeds, ({ text }) => context.note(`a call failed: ${text}`));
-  const soak = new Soak(context, cluster, observer, client);
+  const soak = new Soak(context, stage, observer, client);
   const progress = setInterval(() => context.note(soak.progress(minutes)), MINUTE_MS);
   const problems: Failure[] = [];
   const stopped = (error: Error) => void problems.push({ at: Date.now(), text: `The soak stopped: ${error.message}` });
@@ -130,7 +134,7 @@ class Soak {
 
   constructor(
     private readonly context: Context,
-    private readonly cluster: BenchCluster,
+    private readonly stage: Stage,
     private readonly observer: Henge,
     private readonly client: SoakClient,
   ) {
@@ -142,11 +146,12 @@ class Soak {
     // Like any application, the client is slow until its code is compiled.
     await sleep(restMs);
     for (let cycle = 1; ; cycle++) {
-      for (const { label, make } of cycleOf(this.cluster, this.observer, cycle)) {
+      for (const { label, make } of cycleOf(this.stage, cycle)) {
         if (this.#elapsedMs >= durationMs) return;
         const atMs = this.#elapsedMs;
         this.marks.push({ atMs, label });
         await make();
+        checkStage(this.stage);
         await sleep(pauseMs);
         this.#changeP99s.push(...this.#samplesSince(atMs - SAMPLE_MS).map(({ p99Ms }) => p99Ms));
       }
@@ -204,7 +209,7 @@ class Soak {
     const pids = this.#lastingPids;
     if (pids.join() !== this.#pids) throw new Error(`a process of the nodes ${LASTING.join(' and ')} has ended`);
     const privateMib = pids.reduce((sum, pid) => sum + anonymousMib(pid), 0);
-    const nodes = LASTING.map((name) => this.cluster.node(name));
+    const nodes = LASTING.map((name) => this.stage.cluster.node(name));
     this.readings.push({
       minute: this.#elapsedMs / MINUTE_MS,
       nodes: privateMib + LASTING.length * MEMORY_MIB,
@@ -226,7 +231,7 @@ class Soak {
   }
 
   get #lastingPids(): number[] {
-    return LASTING.map((name) => this.cluster.node(name)).flatMap(({ pid }) => [pid, ...descendants(pid)]);
+    return LASTING.map((name) => this.stage.cluster.node(name)).flatMap(({ pid }) => [pid, ...descendants(pid)]);
   }
 }
 
@@ -244,7 +249,7 @@ function arenaFolder(): string {
   return bavail * bsize > 2 * (NODES + 1) * MEMORY_MIB * MIB ? '/dev/shm' : tmpdir();
 }
 
-async function keepLogs({ nodes }: BenchCluster): Promise<string> {
+async function keepLogs({ nodes }: Stage['cluster']): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), 'henge-soak-'));
   for (const { name, log } of nodes) {
     await writeFile(join(folder, `${name}.log`), log.map((line) => `${JSON.stringify(line)}\n`).join(''));

@@ -45,9 +45,9 @@ export async function runScript<Result>(name: string, job: unknown): Promise<Res
 }
 
 /** Starts a script that listens on the port in its first argument, on the server's core. */
-export async function serveScript(context: Context, name: string, more: readonly string[] = []): Promise<Target> {
+export async function serveScript(context: Context, name: string): Promise<Target> {
   const port = await freePort();
-  const words = [compiledScript(name), String(port), ...more];
+  const words = [compiledScript(name), String(port)];
   const server = await launch({ name, command: process.execPath, words, port, core: CORES.server });
   context.defer(() => server.stop());
   return server;

@@ -7,28 +7,15 @@ import type { Node } from '../../rig/node.js';
 import { Henge } from '../../src/index.js';
 import { signal } from '../../src/system/processes.js';
 import { keyOf, VALUE_BYTES } from '../load/items.js';
-import { begun, ended, fillItems } from '../rebalance/change.js';
 import type { BenchCluster } from '../targets/cluster.js';
 import { total, wholeAgain } from '../targets/copies.js';
 import { RedisCluster } from '../targets/redis-cluster.js';
+import { begun, ended, fillItems } from './change.js';
 
 export type Cluster = BenchCluster | RedisCluster;
-export type Victim = 'ordinary' | 'coordinator';
 
-/** Sends SIGKILL to all processes of a node, and returns its name. Redis Cluster has no roles, and loses a master. */
-export function killNode(cluster: Cluster, role: Victim): string {
-  if (cluster instanceof RedisCluster) {
-    cluster.kill(1);
-    return 'master';
-  }
-  const node = victimOf(cluster, role);
-  node.killAll();
-  return node.name;
-}
-
-export function victimOf(cluster: BenchCluster, role: Victim): Node {
-  const coordinator = cluster.nodes.find(({ log }) => log.some(({ event }) => event === 'coordinator'));
-  const node = role === 'coordinator' ? coordinator : cluster.nodes.findLast((one) => one !== coordinator);
+export function coordinatorOf(cluster: BenchCluster): Node {
+  const node = cluster.nodes.find(({ log }) => log.some(({ event }) => event === 'coordinator'));
   if (node === undefined) throw new Error('no node coordinates');
   return node;
 }
@@ -44,7 +31,7 @@ export async function machineOf(cluster: Cluster): Promise<(name: NodeJS.Signals
       for (const { pid } of servers) signal(pid, name);
     };
   }
-  const node = victimOf(cluster, 'coordinator');
+  const node = coordinatorOf(cluster);
   return (name) => (name === 'SIGKILL' ? node.killAll() : node.signalAll(name));
 }
 
@@ -60,7 +47,7 @@ export async function fillCluster(cluster: Cluster, items: number): Promise<void
   await fillItems(client, items);
 }
 
-interface Join<Mark> {
+export interface Join<Mark> {
   readonly rf: number;
   /** Called when the first slot moves. */
   readonly onMove: () => Mark | Promise<Mark>;

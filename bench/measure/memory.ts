@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import type { Servers } from '../compare/contenders/index.js';
 
 /** Both steps resolve to the number of items that they added. */
-interface Filling {
+export interface Filling {
   /** Runs before the first reading, so that a server's buffers for its clients do not count. */
   warmUp(): Promise<number>;
   store(): Promise<number>;

@@ -4,10 +4,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Node } from '../../rig/node.js';
 import { formatNumber } from '../../src/bench/report/index.js';
 import { Henge } from '../../src/index.js';
-import { sum } from '../failover/load.js';
 import type { PacedOptions } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
-import { ended } from '../rebalance/change.js';
+import { sum } from '../load/phases.js';
+import { ended } from '../measure/change.js';
 import type { Context } from '../suite.js';
 import { BenchCluster, type ClusterOptions } from '../targets/cluster.js';
 import { total, wholeAgain } from '../targets/copies.js';
@@ -24,6 +24,22 @@ const POLL_MS = 20;
 const ITEM_OVERHEAD_BYTES = 40;
 const SPARE_MIB = 64;
 
+/** Every node has room for all keys, so any eviction is a defect. */
+export async function filledCluster(context: Context, keys: KeySet, options: Omit<ClusterOptions, 'rf' | 'memory'>) {
+  const itemBytes = keys.keyBytesMax + keys.valueBytes + ITEM_OVERHEAD_BYTES;
+  const memory = `${Math.ceil((keys.count * itemBytes) / 2 ** 20) + SPARE_MIB}mb`;
+  const beganAtMs = performance.now();
+  const cluster = await BenchCluster.start(context, { ...options, rf: RF, memory });
+  const client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 30_000 });
+  context.defer(() => client.close());
+  await cluster.settles(client);
+  await fill(client, keys);
+  context.note(`${formatNumber(keys.count)} keys on ${options.nodes} nodes of ${memory} after ${since(beganAtMs)}`);
+  // A client keeps the connections to its seeds, so they must be the addresses that the nodes advertise.
+  const seeds = (await client.topology()).members.map(({ address }) => address);
+  return { cluster, client, seeds };
+}
+
 export class Stage {
   private constructor(
     private readonly context: Context,
@@ -33,19 +49,8 @@ export class Stage {
     readonly load: PacedProcess,
   ) {}
 
-  /** Every node has room for all keys, so any eviction is a defect. */
   static async open(context: Context, keys: KeySet, options: Omit<ClusterOptions, 'rf' | 'memory'>): Promise<Stage> {
-    const itemBytes = keys.keyBytesMax + keys.valueBytes + ITEM_OVERHEAD_BYTES;
-    const memory = `${Math.ceil((keys.count * itemBytes) / 2 ** 20) + SPARE_MIB}mb`;
-    const beganAtMs = performance.now();
-    const cluster = await BenchCluster.start(context, { ...options, rf: RF, memory });
-    const client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 30_000 });
-    context.defer(() => client.close());
-    await cluster.settles(client);
-    await fill(client, keys);
-    context.note(`${formatNumber(keys.count)} keys on ${options.nodes} nodes of ${memory} after ${since(beganAtMs)}`);
-    // A client keeps the connections to its seeds, so they must be the addresses that the nodes advertise.
-    const seeds = (await client.topology()).members.map(({ address }) => address);
+    const { cluster, client, seeds } = await filledCluster(context, keys, options);
     return new Stage(context, keys, cluster, client, await PacedProcess.start(context, seeds, LOAD));
   }
 

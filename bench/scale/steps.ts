@@ -11,7 +11,7 @@
  * All keys were acknowledged by both copies, so not even the kill may lose one.
  */
 import { formatNumber } from '../../src/bench/report/index.js';
-import { failed, figure, tell } from '../failover/load.js';
+import { failed, figure, tell } from '../load/phases.js';
 import type { Context, Measurement } from '../suite.js';
 import { KeySet } from './keys.js';
 import { Stage, since } from './stage.js';

@@ -5,7 +5,6 @@
 import { access } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Etcd } from '../../rig/etcd.js';
 import { temporaryFolder } from '../../rig/folders.js';
 import { MAIN } from '../../rig/paths.js';
 import { freePort, LOOPBACK } from '../../rig/ports.js';
@@ -144,12 +143,4 @@ function memcachedCommand({ port }: Place, { memoryBytes = MEMORY_BYTES_AMPLE }:
   // memcached refuses to run as root unless it is told which user to become.
   const user = process.getuid?.() === 0 ? ['-u', 'nobody'] : [];
   return { command: 'memcached', words: [...words, ...user] };
-}
-
-/** Starts an etcd that ends with the suite at the latest. */
-export async function startEtcd(context: Context): Promise<Etcd> {
-  context.version('etcd', versionOf('etcd') ?? '');
-  const etcd = await Etcd.start();
-  context.defer(() => etcd.stop());
-  return etcd;
 }

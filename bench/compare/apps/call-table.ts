@@ -96,7 +96,7 @@ type Visitor = session.Session & session.SessionData & { product: Product };
 /** The steps of express-session for one request: it reads the session, moves its expiry, and touches or saves it. */
 function visit(kind: 'read' | 'renewal' | 'write'): Call['open'] {
   return (stores, load) => {
-    const store = stores.sessions({ isAlwaysRenewing: kind === 'renewal' }) as GeneratingStore;
+    const store = stores.sessions(kind === 'renewal' ? 'always' : undefined) as GeneratingStore;
     const genid = ({ sessionID }: Request) => sessionID;
     session({ store, genid, secret: 'bench', resave: false, saveUninitialized: false, cookie: { maxAge: TTL_MS } });
     return (id) =>

@@ -6,18 +6,19 @@ import session from 'express-session';
 import { LOOPBACK } from '../../../rig/ports.js';
 import { seededRandom } from '../../../src/bench/workload/seeded-random.js';
 import { type Product, productOf, tagsOf } from './product.js';
-import { type Backend, openStores, TTL_MS } from './stores/index.js';
+import { type Backend, openStores, type Renewal, TTL_MS } from './stores/index.js';
 
 export interface Job {
   readonly backend: Backend;
   readonly port: number;
   readonly keepAliveMs: number;
   readonly missShare: number;
+  readonly renewal?: Renewal | undefined;
 }
 
 const PRODUCTS = 200;
 
-const { backend, port, keepAliveMs, missShare } = JSON.parse(process.argv[2] ?? '') as Job;
+const { backend, port, keepAliveMs, missShare, renewal } = JSON.parse(process.argv[2] ?? '') as Job;
 const stores = await openStores(backend);
 const random = seededRandom(1);
 let misses = 0;
@@ -30,11 +31,15 @@ function read(kind: string, id: number, tags?: readonly string[]): Promise<Produ
 
 const app = express();
 const cookie = { maxAge: TTL_MS };
-app.use(session({ store: stores.sessions(), secret: 'bench', resave: false, saveUninitialized: false, cookie }));
+app.use(session({ store: stores.sessions(renewal), secret: 'bench', resave: false, saveUninitialized: false, cookie }));
 app.use(rateLimit({ store: stores.limits(), windowMs: TTL_MS, limit: 1e9, keyGenerator: (one) => one.sessionID }));
 app.get('/login', (request, response) => {
   Object.assign(request.session, { account: { id: 7, roles: ['buyer'], cart: [3, 14, 15] } });
   response.end('ok');
+});
+app.get('/me', (request, response) => {
+  if ('account' in request.session) response.json(request.session.account);
+  else response.sendStatus(401);
 });
 app.get('/product', async (request, response) => {
   if (!('account' in request.session)) return void response.sendStatus(401);

@@ -5,6 +5,7 @@
  */
 import { Network } from '../../../rig/network/index.js';
 import type { Case, Contender } from '../../../src/bench/report/index.js';
+import type { Context } from '../../suite.js';
 import { makeCertificate } from '../../targets/certificate.js';
 import {
   type Conditions,
@@ -105,7 +106,11 @@ const NOTES: Readonly<Record<Form, string>> = {
 };
 
 /** The app limits the throughput, so one of Redis and Valkey stands for both. */
-export async function openStage(context: CompareContext, name: string, form: Form): Promise<Stage> {
+export async function openStage(
+  context: Context & Pick<CompareContext, 'programs'>,
+  name: string,
+  form: Form,
+): Promise<Stage> {
   const peer = context.programs.find(({ product }) => product === 'redis' || product === 'valkey');
   const programs = context.programs.filter((program) => program.product === 'henge' || program === peer);
   const site = form === 'deployed' ? await openSite(context) : { copies: 1 };
@@ -157,7 +162,7 @@ export async function openStage(context: CompareContext, name: string, form: For
   };
 }
 
-async function openSite(context: CompareContext): Promise<Pick<Shape, 'copies' | 'hosts' | 'tls' | 'cores'>> {
+async function openSite(context: Context): Promise<Pick<Shape, 'copies' | 'hosts' | 'tls' | 'cores'>> {
   const network = await Network.open({ shaperPrefix: onServerCores(NODES_DEPLOYED) });
   context.defer(() => network[Symbol.asyncDispose]());
   const app = network.addLocalHost();

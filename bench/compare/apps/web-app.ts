@@ -4,8 +4,8 @@ import { withoutHenge } from '../../../rig/daemon.js';
 import { freePort, LOOPBACK } from '../../../rig/ports.js';
 import { type Launched, launch } from '../../../rig/process.js';
 import { runOperation } from '../../../src/bench/load/index.js';
+import type { Context } from '../../suite.js';
 import { cpuSecondsOfThreads, loadCommand } from '../contenders/index.js';
-import type { CompareContext } from '../part.js';
 import type { Loop, Run } from './rounds.js';
 
 export interface Program {
@@ -25,7 +25,7 @@ export class WebApp {
   private constructor(private readonly server: Launched) {}
 
   /** The app ends with the context. */
-  static async start(context: CompareContext, { name, wordsOf, folder, environment }: Program): Promise<WebApp> {
+  static async start(context: Context, { name, wordsOf, folder, environment }: Program): Promise<WebApp> {
     const port = await freePort();
     const [command, ...words] = loadCommand([process.execPath, ...wordsOf(port)]);
     const all = { ...withoutHenge(), NODE_ENV: 'production', ...environment };

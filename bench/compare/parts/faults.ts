@@ -4,9 +4,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatNumber } from '../../../src/bench/report/index.js';
-import { LEASE_MS } from '../../failover/load.js';
 import { AVAILABLE_CLIENTS, AVAILABLE_SETTINGS, type AvailableClient, DEADLINE_MS } from '../../load/available.js';
 import { PacedProcess } from '../../load/paced-process.js';
+import { LEASE_MS } from '../../load/phases.js';
 import { type Cluster, machineOf } from '../../measure/membership.js';
 import { contenderOf } from '../contenders/index.js';
 import type { CompareContext, Part } from '../part.js';

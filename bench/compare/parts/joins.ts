@@ -1,9 +1,13 @@
 /** How long a join takes under load, and what an ordinary client sees meanwhile. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatFigure, formatNumber } from '../../../src/bench/report/index.js';
+import type { Core } from '../../load/child.js';
 import { VALUE_BYTES } from '../../load/items.js';
+import type { PacedOptions } from '../../load/paced.js';
 import { PacedProcess } from '../../load/paced-process.js';
-import { type Cluster, fillCluster, measureJoin } from '../../measure/membership.js';
+import { type Cluster, fillCluster, type Join as Move, measureJoin } from '../../measure/membership.js';
+import type { Context } from '../../suite.js';
+import { RedisCluster } from '../../targets/redis-cluster.js';
 import { contenderOf, type Program, startServers } from '../contenders/index.js';
 import { type CompareContext, type Part, within } from '../part.js';
 import { contest, type Figure } from './contest.js';
@@ -148,46 +152,58 @@ async function watch(context: CompareContext, cluster: Cluster, program: Program
   const isHenge = program.product === 'henge';
   await fillCluster(cluster, items - keys);
   context.progress(`${program.name}: the load starts`);
-  const options = { ...LOAD, keys, valueBytes, ratePerSecond: rate, timeline: { warmUpMs } };
-  const load = await PacedProcess.start(
-    context,
-    cluster.seeds,
-    options,
-    isHenge ? 'henge' : 'redis-cluster',
-    {},
-    'load',
-  );
+  const load = { ...LOAD, keys, valueBytes, ratePerSecond: rate, timeline: { warmUpMs } };
+  const control = async (scope: Context) => {
+    const startSpare = () =>
+      startServers(scope, program, { nodes: 1, copies: 1, memoryBytes }, { henge: TUNING.henge });
+    await Promise.all([sleep(controlMs), ...Array.from({ length: isHenge ? 1 : SHAPE.copies }, startSpare)]);
+    context.progress(`${program.name}: a node joins`);
+  };
+  const order = { rf: SHAPE.copies, waitMs: JOIN_MS_MAX, load, core: 'load', quietMs, afterMs, control } as const;
+  const { copiesMoved, way, controlP99Ms, ...seen } = await watchJoin(context, cluster, order);
+  if (!controlP99Ms) throw new Error('the control had no calls');
+  const work = `${formatFigure(copiesMoved)} copies${way === undefined ? '' : ` by ${way}`}`;
+  return { ...seen, work, controlP99Ms };
+}
+
+interface Watch extends Omit<Move<number>, 'onMove'> {
+  /** With a timeline. */
+  readonly load: PacedOptions;
+  readonly core?: Core;
+  /** The cluster's by default. */
+  readonly seeds?: readonly string[];
+  readonly quietMs: number;
+  readonly afterMs?: number;
+  /** Runs between the quiet time and the join. Its servers end with it. */
+  readonly control?: (scope: Context) => Promise<void>;
+}
+
+/** Lets a node join a filled cluster under load. */
+export async function watchJoin(context: Context, cluster: Cluster, order: Watch) {
+  const callers = cluster instanceof RedisCluster ? 'redis-cluster' : 'henge';
+  const load = await PacedProcess.start(context, order.seeds ?? cluster.seeds, order.load, callers, {}, order.core);
   const marks: { atMs: number; label: string }[] = [];
   const mark = (label: string): number => {
     const atMs = load.elapsedMs;
     marks.push({ atMs, label });
     return atMs;
   };
-  await sleep(quietMs);
+  await sleep(order.quietMs);
 
   const controlAtMs = mark('control');
   const control = await within(context, async (scope) => {
-    const startSpare = () =>
-      startServers(scope, program, { nodes: 1, copies: 1, memoryBytes }, { henge: TUNING.henge });
-    await Promise.all([sleep(controlMs), ...Array.from({ length: isHenge ? 1 : SHAPE.copies }, startSpare)]);
+    await order.control?.(scope);
     return [controlAtMs, load.elapsedMs] as const;
   });
 
-  context.progress(`${program.name}: a node joins`);
   mark('node starts');
-  const onMove = () => mark('slots move');
-  const {
-    mark: fromMs,
-    seconds,
-    copiesMoved,
-    way,
-  } = await measureJoin(cluster, { rf: SHAPE.copies, onMove, waitMs: JOIN_MS_MAX });
+  const { mark: fromMs, ...joined } = await measureJoin(cluster, { ...order, onMove: () => mark('slots move') });
   mark('done');
-  await sleep(afterMs);
+  await sleep(order.afterMs ?? 0);
   // The marks include the questions before and after the move.
-  const change = [fromMs, fromMs + seconds * 1_000] as const;
-  const { verdict, timeline } = await load.stop({ quiet: [0, controlAtMs], control, change });
-  if (!timeline?.controlP99Ms) throw new Error('the load kept no timeline');
-  const work = `${formatFigure(copiesMoved)} copies${way === undefined ? '' : ` by ${way}`}`;
-  return { marks, seconds, work, ...timeline, controlP99Ms: timeline.controlP99Ms, lostWrites: verdict.lostWrites };
+  const change = [fromMs, fromMs + joined.seconds * 1_000] as const;
+  const { phase, verdict, timeline } = await load.stop({ quiet: [0, controlAtMs], control, change });
+  if (timeline === undefined) throw new Error('the load kept no timeline');
+  const missingKeys = verdict.lost.length + phase.misses;
+  return { marks, ...joined, ...timeline, lostWrites: verdict.lostWrites, missingKeys };
 }

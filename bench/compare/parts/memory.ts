@@ -2,8 +2,17 @@
 import { type Driver, fill } from '../../../src/bench/load/index.js';
 import type { Case } from '../../../src/bench/report/index.js';
 import { type Operation, planOf, type Workload } from '../../../src/bench/workload/index.js';
-import { bytesPerItem } from '../../measure/memory.js';
-import { accessOf, contenderOf, openDriver, type Program, type Shape, startServers } from '../contenders/index.js';
+import { bytesPerItem, type Filling } from '../../measure/memory.js';
+import type { Context } from '../../suite.js';
+import {
+  accessOf,
+  contenderOf,
+  openDriver,
+  type Program,
+  type Shape,
+  startServers,
+  type ValueFormat,
+} from '../contenders/index.js';
 import { type CompareContext, type Part, within } from '../part.js';
 import { MIB, meanOf, OVERHEAD_BYTES, valueSizes } from './footprint.js';
 
@@ -32,10 +41,14 @@ export const memoryPart: Part = {
     for (const [index, workload] of workloads.entries()) {
       const fitting = size.bytes / (meanOf(valueSizes(workload)) + OVERHEAD_BYTES);
       const items = Math.ceil(Math.min(size.items, fitting));
+      const format = FORMATS[workload.values.kind];
       const rounds: Record<string, number[]> = {};
       for (const program of programs) {
         context.progress(`memory per item: ${workload.name}, ${program.name}`, index / workloads.length);
-        const bytes = await within(context, (scope) => measure(scope, { program, shape, workload, items }));
+        const bytes = await measureMemory(context, { program, shape, format }, (driver) => ({
+          warmUp: () => store(driver, workload, 'w', Math.ceil(items * WARM_UP_SHARE)),
+          store: () => store(driver, workload, 'm', items),
+        }));
         rounds[contenderOf({ program, shape }).id] = [bytes];
       }
       cases.push({
@@ -63,17 +76,16 @@ const NOTE =
 interface Order {
   readonly program: Program;
   readonly shape: Shape;
-  readonly workload: Workload;
-  readonly items: number;
+  readonly format: ValueFormat;
 }
 
-async function measure(context: CompareContext, { program, shape, workload, items }: Order): Promise<number> {
-  const servers = await startServers(context, program, shape);
-  const driver = await openDriver(accessOf(servers), FORMATS[workload.values.kind]);
-  context.defer(() => driver.close());
-  return bytesPerItem(servers, {
-    warmUp: () => store(driver, workload, 'w', Math.ceil(items * WARM_UP_SHARE)),
-    store: () => store(driver, workload, 'm', items),
+/** Resolves to the bytes per item on a fresh server. */
+export function measureMemory(context: Context, order: Order, fillingOf: (driver: Driver) => Filling): Promise<number> {
+  return within(context, async (scope) => {
+    const servers = await startServers(scope, order.program, order.shape);
+    const driver = await openDriver(accessOf(servers), order.format);
+    scope.defer(() => driver.close());
+    return bytesPerItem(servers, fillingOf(driver));
   });
 }
 

@@ -8,7 +8,7 @@ import { type Contender, median } from '../../../src/bench/report/index.js';
 import { Henge } from '../../../src/index.js';
 import { type AvailableClient, DEADLINE_MS, EAGER_SETTINGS } from '../../load/available.js';
 import { PacedProcess } from '../../load/paced-process.js';
-import { victimOf } from '../../measure/membership.js';
+import { coordinatorOf } from '../../measure/membership.js';
 import type { BenchCluster } from '../../targets/cluster.js';
 import { total } from '../../targets/copies.js';
 import { contenderOf, type Program, type Servers, startServers } from '../contenders/index.js';
@@ -171,7 +171,7 @@ async function startMachines(context: CompareContext, programs: ReadonlySet<Prog
     [...programs].map((one) => startServers(context, one, { ...SHAPE, hosts }, TUNING)),
   );
   const henge = started[0]?.henge as BenchCluster;
-  const victim = hosts[henge.nodes.indexOf(victimOf(henge, 'coordinator'))] as Host;
+  const victim = hosts[henge.nodes.indexOf(coordinatorOf(henge))] as Host;
   const delay = (roundTripMs: number) => network.shape(bothWays(victim), { delayMs: roundTripMs / 2 });
   // Starts the shaper now, so that the delay begins on time.
   await delay(0);

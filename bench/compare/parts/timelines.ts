@@ -4,7 +4,7 @@
  * clusters.
  */
 import type { Timeline } from '../../../src/bench/report/index.js';
-import { LEASE_MS } from '../../failover/load.js';
+import { LEASE_MS } from '../../load/phases.js';
 import type { Cluster } from '../../measure/membership.js';
 import { canRun, type Program, startServers } from '../contenders/index.js';
 import { type CompareContext, within } from '../part.js';

@@ -25,13 +25,15 @@ export function placeOfSeed(seed: string): { host: string; port: number } {
   return { host, port: Number(port) };
 }
 
+/** Overrides when sessions are renewed. Henge's store can do it `always`, and connect-redis `never`. */
+export type Renewal = 'always' | 'never';
+
 export interface Stores {
   get<T>(key: string): Promise<T | undefined>;
   set(key: string, value: object): Promise<unknown>;
   getOrSet<T extends object>(key: string, load: () => Promise<T>, tags?: readonly string[]): Promise<T>;
   withLock<T>(name: string, work: () => Promise<T>): Promise<T>;
-  /** With `isAlwaysRenewing`, a store that would skip a renewal does not. */
-  sessions(options?: { readonly isAlwaysRenewing: boolean }): SessionStore;
+  sessions(renewal?: Renewal): SessionStore;
   limits(): LimitStore;
   keyv(): Keyv;
 }

@@ -19,8 +19,7 @@ export async function onHenge({ seeds, ca, isNear }: Remote): Promise<Stores> {
     set: (key, value) => cache.set(key, value, { ttl: TTL_MS }),
     getOrSet: (key, load, tags) => cache.getOrSet(key, load, tags ? { ttl: TTL_MS, tags } : { ttl: TTL_MS }),
     withLock: (name, work) => cache.withLock(name, work),
-    sessions: (options): SessionStore =>
-      new HengeSessionStore(cache, options?.isAlwaysRenewing ? { touchAfter: 0 } : {}),
+    sessions: (renewal): SessionStore => new HengeSessionStore(cache, renewal === 'always' ? { touchAfter: 0 } : {}),
     limits: () => new HengeRateLimitStore(cache, { name: 'bench' }),
     keyv: () => new Keyv(new KeyvHenge(cache)),
   };

@@ -4,7 +4,7 @@
  */
 import type { Backend, Stores } from './contract.js';
 
-export { type Backend, type Remote, type Stores, TTL_MS } from './contract.js';
+export { type Backend, type Remote, type Renewal, type Stores, TTL_MS } from './contract.js';
 
 export async function openStores(backend: Backend): Promise<Stores> {
   if (backend.kind === 'memory') return (await import('./memory.js')).inMemory();

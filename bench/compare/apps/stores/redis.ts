@@ -53,7 +53,7 @@ export async function onRedis(remote: Remote): Promise<Stores> {
         await redis.evalSha(release, { keys: [name], arguments: [token] });
       }
     },
-    sessions: () => new RedisSessions({ client: redis }),
+    sessions: (renewal) => new RedisSessions({ client: redis, disableTouch: renewal === 'never' }),
     limits: () => new RedisLimits(redis.limiter),
     keyv() {
       if (redis.nodeRedis === undefined) throw new Error('@keyv/redis needs node-redis');

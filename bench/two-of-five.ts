@@ -3,18 +3,18 @@
  *
  * If a slot's leader and one of its replicas die together, writes may be lost, even those acknowledged at `quorum`: the
  * cluster must report such slots. All other slots must lose nothing. After the grace period (3 s here instead of 30)
- * the remaining nodes must restore all copies.
+ * the remaining nodes must restore all copies. This is no chaos scenario, because those excuse no loss at `quorum`.
  */
 
-import type { LogLine } from '../../rig/daemon.js';
-import { Henge, type Topology } from '../../src/index.js';
-import { buildSlotTable, SLOTS, slotOf } from '../../src/ring/index.js';
-import { keyName } from '../load/paced.js';
-import { PacedProcess } from '../load/paced-process.js';
-import type { Context, Measurement } from '../suite.js';
-import { BenchCluster } from '../targets/cluster.js';
-import { total, wholeAgain } from '../targets/copies.js';
-import { figure, LEASE_MS, LOAD, ratePerSecond, sleep, tell, WARM_UP_MS } from './load.js';
+import type { LogLine } from '../rig/daemon.js';
+import { Henge, type Topology } from '../src/index.js';
+import { buildSlotTable, SLOTS, slotOf } from '../src/ring/index.js';
+import { keyName } from './load/paced.js';
+import { PacedProcess } from './load/paced-process.js';
+import { figure, LEASE_MS, LOAD, ratePerSecond, sleep, tell, WARM_UP_MS } from './load/phases.js';
+import type { Context, Measurement } from './suite.js';
+import { BenchCluster } from './targets/cluster.js';
+import { total, wholeAgain } from './targets/copies.js';
 
 const RF = 3;
 const VICTIMS = ['b', 'e'] as const;

@@ -1,19 +1,19 @@
 /** The measured kinds of planned changes, and which slots each one moves according to the slot tables. */
 import { buildSlotTable, planMovement, type RingMember, SLOTS, type SlotTable } from '../../src/ring/index.js';
-import type { BenchCluster } from '../targets/cluster.js';
-import { begun } from './change.js';
+import type { Stage } from '../../test/chaos/stage.js';
+import { begun } from '../measure/change.js';
 
-export const RF = 2;
+const RF = 2;
 
 export interface Kind {
   readonly name: string;
-  readonly nodes: number;
-  /** Names of the members after the change, one letter each. */
+  /** Names of the members before and after the change, one letter each. */
+  readonly nodes: string;
   readonly after: string;
   /** The successive lists of members. */
   readonly lists: readonly (readonly RingMember[])[];
-  /** Starts the change, like an operator would. */
-  ask(cluster: BenchCluster): Promise<void>;
+  /** Makes the change, like an operator would. */
+  ask(stage: Stage): Promise<void>;
 }
 
 const HEAVY = 2;
@@ -21,36 +21,36 @@ const HEAVY = 2;
 export const KINDS: readonly Kind[] = [
   {
     name: 'join',
-    nodes: 3,
+    nodes: 'abc',
     after: 'abcd',
     lists: [members('abc'), members('abcd')],
-    ask: async (cluster) => void (await cluster.startNode('d')),
+    ask: (stage) => stage.join('d'),
   },
   {
     name: 'drain',
-    nodes: 4,
+    nodes: 'abcd',
     after: 'abc',
     lists: [members('abcd'), members('abc')],
-    ask: (cluster) => cluster.ask('d/drain'),
+    ask: (stage) => stage.drain('d'),
   },
   {
     name: 'weight',
-    nodes: 3,
+    nodes: 'abc',
     after: 'abc',
     lists: [members('abc'), members('abc', { b: HEAVY })],
-    ask: (cluster) => cluster.ask(`b/weight?value=${HEAVY}`),
+    ask: (stage) => stage.operate('weight', 'b', String(HEAVY)),
   },
   {
     // Two changes: the second one begins when the first one is done.
     name: 'swap',
-    nodes: 3,
+    nodes: 'abc',
     after: 'abd',
     lists: [members('abc'), members('abcd'), members('abd')],
-    ask: async (cluster) => {
+    ask: async (stage) => {
       const sinceMs = performance.now();
-      await cluster.startNode('d');
-      await begun(cluster, sinceMs);
-      await cluster.ask('c/drain');
+      await stage.join('d');
+      await begun(stage.cluster, sinceMs);
+      await stage.drain('c');
     },
   },
 ];

@@ -1,8 +1,9 @@
-/** The load that all cases of this suite use, and the functions that report and sum up its phases. */
+/** The usual paced load of the suites, and the functions that report and sum up its phases. */
+
+import type { Cluster } from '../../rig/cluster.js';
 import { formatNumber } from '../../src/bench/report/index.js';
-import type { PacedOptions, Phase } from '../load/paced.js';
 import type { Context, Measurement } from '../suite.js';
-import type { BenchCluster } from '../targets/cluster.js';
+import type { PacedOptions, Phase } from './paced.js';
 
 export const LEASE_MS = 3_000;
 
@@ -40,6 +41,10 @@ export function figure(id: string, unit: string, value: number): Measurement {
   return { id, unit, values: [value] };
 }
 
+export function against(ours: Measurement, name: string, value: number): Measurement {
+  return { ...ours, against: { name, values: [value] } };
+}
+
 export const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
@@ -53,7 +58,7 @@ const TOLD_EVENTS: ReadonlySet<string> = new Set([
 ]);
 
 /** Reports the epochs and take-overs that nodes have logged since `sinceMs`, each with the time since then. */
-export function tellOfEpochs(context: Context, cluster: BenchCluster, sinceMs: number): void {
+export function tellOfEpochs(context: Context, cluster: Cluster, sinceMs: number): void {
   for (const { name, log } of cluster.nodes) {
     const lines = log.filter(({ event, readAtMs }) => readAtMs >= sinceMs && TOLD_EVENTS.has(event ?? ''));
     for (const { event, readAtMs, epoch, slots, tookMs, away, msg } of lines) {
