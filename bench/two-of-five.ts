@@ -2,7 +2,7 @@
  * Two of five nodes are killed in the same second, with three copies of everything and `--on-partition serve`.
  *
  * If a slot's leader and one of its replicas die together, writes may be lost, even those acknowledged at `quorum`: the
- * cluster must report such slots. All other slots must lose nothing. After the grace period (3 s here instead of 30)
+ * cluster must report such slots. All other slots must lose nothing. After the rejoin window, which is short here,
  * the remaining nodes must restore all copies. This is no chaos scenario, because those excuse no loss at `quorum`.
  */
 
@@ -21,11 +21,13 @@ const VICTIMS = ['b', 'e'] as const;
 const GRACE_MS = 3_000;
 /** Time from the kill until the new epoch is published and all slots are taken over. */
 const TAKEN_OVER_MS = LEASE_MS + 4_000;
+/** The cluster waits this long for nodes that may have the only copy of a write, and reports their slots meanwhile. */
+const REJOIN_MS = TAKEN_OVER_MS + 3_000;
 /** Low, because five daemons and the load share the machine. */
 const RATE_PER_SECOND = 10_000;
 
 export async function twoOfFiveFigures(context: Context): Promise<Measurement[]> {
-  const words = [`--grace=${GRACE_MS}ms`];
+  const words = [`--grace=${GRACE_MS}ms`, `--rejoin-window=${REJOIN_MS}ms`];
   const cluster = await BenchCluster.start(context, { nodes: 5, rf: RF, words });
   const survivors = cluster.nodes.filter(({ name }) => !VICTIMS.some((victim) => victim === name));
   const client = await Henge.connect({ seeds: survivors.map(({ address }) => address) });
