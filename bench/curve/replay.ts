@@ -30,8 +30,8 @@ export function replayOn(outer: Context, scenario: Scenario, memoryBytes: number
     const client = await Henge.connect({ seeds: cluster.seeds, deadlineMs: DEADLINE_MS });
     context.defer(() => client.close());
     const hitRatio = await replay(client, scenario);
-    const answers = cluster.nodes.map(({ name }) => client.operate(name, { kind: 'usage' }, DEADLINE_MS));
-    return { hitRatio, nodes: (await Promise.all(answers)) as NodeUsage[] };
+    const responses = cluster.nodes.map(({ name }) => client.operate(name, { kind: 'usage' }, DEADLINE_MS));
+    return { hitRatio, nodes: (await Promise.all(responses)) as NodeUsage[] };
   });
 }
 

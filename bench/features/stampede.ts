@@ -46,11 +46,11 @@ async function ask(processes: readonly AskingProcess[], key: string, kills = fal
     await pause(LOAD_MS / 2);
     processes.find(({ loads }) => loads > 0)?.kill();
   }
-  const answered = (await asked).filter((one): one is Asked => one !== undefined);
+  const responded = (await asked).filter((one): one is Asked => one !== undefined);
   return {
     loads: processes.reduce((sum, { loads }) => sum + loads, 0),
-    failed: answered.reduce((sum, { failed }) => sum + failed, 0),
-    slowestMs: Math.max(...answered.map(({ slowestMs }) => slowestMs)),
+    failed: responded.reduce((sum, { failed }) => sum + failed, 0),
+    slowestMs: Math.max(...responded.map(({ slowestMs }) => slowestMs)),
   };
 }
 

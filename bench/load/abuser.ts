@@ -13,7 +13,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Opcode, Status } from '../../src/protocol/index.js';
 import type { Context } from '../suite.js';
 import { CORES } from '../targets/targets.js';
-import { answerOf, forkScript, whenMain } from './child.js';
+import { forkScript, responseOf, whenMain } from './child.js';
 import { type Door, Wire } from './wire.js';
 
 type Papers = Pick<Door, 'ca' | 'cert' | 'key'>;
@@ -123,9 +123,9 @@ async function roles(aim: Aim, localAddress: string): Promise<Attempt> {
     await wire.signIn({ nonce: randomBytes(32), user }, aim.password);
     for (const [role, requests] of Object.entries(REQUESTS)) {
       const isAllowed = async (request: (typeof requests)[number]) => {
-        const answer = await wire.ask(request);
-        if (answer === undefined) throw new Error(`the node has closed the connection of ${user}`);
-        return answer.status !== Status.REFUSED;
+        const response = await wire.ask(request);
+        if (response === undefined) throw new Error(`the node has closed the connection of ${user}`);
+        return response.status !== Status.REFUSED;
       };
       if (role !== user) attempts.push(...requests.map((request) => () => isAllowed(request)));
       else if (!(await isAllowed(requests[0]))) throw new Error(`${user} may not do what it may`);
@@ -162,8 +162,8 @@ function floods(aim: Aim, localAddress: string): Attempt {
   };
   const ask = async (wire: Wire) => {
     await wire.hello({ nonce: randomBytes(32), user: 'read' });
-    const answer = await wire.ask({ opcode: Opcode.GET, key: KEY });
-    return answer !== undefined && answer.status !== Status.PROTOCOL_ERROR;
+    const response = await wire.ask({ opcode: Opcode.GET, key: KEY });
+    return response !== undefined && response.status !== Status.PROTOCOL_ERROR;
   };
   return inTurns(
     () => shakeHalf(aim.port),
@@ -202,13 +202,13 @@ export class Abuser {
   /** The process ends with the suite at the latest. */
   static async start(context: Context, kind: Kind, aim: Aim): Promise<Abuser> {
     const child = forkScript(context, 'load/abuser', { kind, aim }, CORES.load);
-    await answerOf(child);
+    await responseOf(child);
     return new Abuser(child);
   }
 
   async stop(): Promise<Abused> {
     this.child.send('stop');
-    const abused = await answerOf<Abused>(this.child);
+    const abused = await responseOf<Abused>(this.child);
     this.child.kill('SIGKILL');
     return abused;
   }

@@ -6,7 +6,7 @@ import type { ChildProcess } from 'node:child_process';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Henge } from '../../src/index.js';
 import type { Context } from '../suite.js';
-import { answerOf, forkScript, whenMain } from './child.js';
+import { forkScript, responseOf, whenMain } from './child.js';
 
 export const CALLERS = 200;
 export const LOAD_MS = 200;
@@ -17,32 +17,32 @@ export interface Asked {
   readonly slowestMs: number;
 }
 
-type Answer = 'ready' | 'loading' | Asked;
+type ChildResponse = 'ready' | 'loading' | Asked;
 
 export class AskingProcess {
   /** How often the loader ran. */
   loads = 0;
-  #answered: (asked: Asked | undefined) => void = () => undefined;
+  #onResponse: (asked: Asked | undefined) => void = () => undefined;
 
   private constructor(private readonly child: ChildProcess) {
-    child.on('message', (answer: Exclude<Answer, 'ready'>) => {
-      if (answer === 'loading') this.loads++;
-      else this.#answered(answer);
+    child.on('message', (response: Exclude<ChildResponse, 'ready'>) => {
+      if (response === 'loading') this.loads++;
+      else this.#onResponse(response);
     });
-    child.once('exit', () => this.#answered(undefined));
+    child.once('exit', () => this.#onResponse(undefined));
   }
 
   /** Starts a process. It ends with the suite at the latest. */
   static async start(context: Context, seeds: readonly string[]): Promise<AskingProcess> {
     const child = forkScript(context, 'load/asking-process', seeds.join());
-    await answerOf(child);
+    await responseOf(child);
     return new AskingProcess(child);
   }
 
   /** Resolves when all callers have an answer, or to undefined if the process is killed before. */
   ask(key: string): Promise<Asked | undefined> {
     return new Promise((resolve) => {
-      this.#answered = resolve;
+      this.#onResponse = resolve;
       this.child.send(key);
     });
   }
@@ -54,7 +54,7 @@ export class AskingProcess {
 
 async function serve(seeds: string): Promise<void> {
   const client = await Henge.connect({ seeds });
-  const tell = (answer: Answer) => process.send?.(answer);
+  const tell = (response: ChildResponse) => process.send?.(response);
   const load = async (): Promise<string> => {
     tell('loading');
     await pause(LOAD_MS);

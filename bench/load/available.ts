@@ -86,7 +86,7 @@ export function persist<T>(attempt: () => Promise<T>, hedgeMs?: number): Promise
     const send = (): void => {
       if (hedgeMs !== undefined) sendIn(hedgeMs);
       attempt().then(
-        (answer) => end(() => resolve(answer)),
+        (response) => end(() => resolve(response)),
         () => sendIn(RETRY_MS),
       );
     };

@@ -23,7 +23,7 @@ export function forkScript(context: Context, name: string, job: unknown, core?: 
 }
 
 /** Resolves to the next message of a process. @throws Error when it ends instead */
-export async function answerOf<T>(child: ChildProcess): Promise<T> {
+export async function responseOf<T>(child: ChildProcess): Promise<T> {
   const isOver = new AbortController();
   const { signal } = isOver;
   const ended = once(child, 'exit', { signal }).then(([status]) => {
@@ -31,8 +31,8 @@ export async function answerOf<T>(child: ChildProcess): Promise<T> {
   });
   ended.catch(() => undefined); // nobody waits for it after the answer
   try {
-    const [answer] = (await Promise.race([once(child, 'message', { signal }), ended])) as [T];
-    return answer;
+    const [response] = (await Promise.race([once(child, 'message', { signal }), ended])) as [T];
+    return response;
   } finally {
     isOver.abort();
   }

@@ -6,7 +6,7 @@
 import { spawnSync } from 'node:child_process';
 import { FaultProxy } from '../../rig/network/index.js';
 import type { Context } from '../suite.js';
-import { answerOf, forkScript, whenMain } from './child.js';
+import { forkScript, responseOf, whenMain } from './child.js';
 
 /** A chunk that arrives during a sleep is delayed by so much more at most. */
 const SLEEP_MS_MAX = 0.25;
@@ -16,7 +16,7 @@ export function delayedNetwork(context: Context, roundTripMs: number): (address:
   const child = forkScript(context, 'load/delay', roundTripMs / 2);
   return (address) => {
     child.send(address);
-    return answerOf<string>(child);
+    return responseOf<string>(child);
   };
 }
 

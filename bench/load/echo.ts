@@ -4,7 +4,7 @@
  */
 import { createServer } from 'node:net';
 
-const ANSWER = Buffer.alloc(65_536, 'v');
+const RESPONSE = Buffer.alloc(65_536, 'v');
 
 const server = createServer({ noDelay: true }, (socket) => {
   let rest = Buffer.alloc(0);
@@ -12,7 +12,7 @@ const server = createServer({ noDelay: true }, (socket) => {
   socket.on('data', (chunk) => {
     let input = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
     while (input.length >= 8 && input.length >= input.readUInt32LE(0)) {
-      socket.write(ANSWER.subarray(0, input.readUInt32LE(4)));
+      socket.write(RESPONSE.subarray(0, input.readUInt32LE(4)));
       input = input.subarray(input.readUInt32LE(0));
     }
     rest = input;

@@ -10,7 +10,7 @@ import { type ConnectOptions, Henge } from '../../src/index.js';
 import type { Context } from '../suite.js';
 import type { Spans } from './call-log.js';
 import { type CallersName, connectCallers } from './callers.js';
-import { answerOf, type Core, forkScript, whenMain } from './child.js';
+import { type Core, forkScript, responseOf, whenMain } from './child.js';
 import { keyNames, type LoadTimeline, PacedLoad, type PacedOptions, type Phase } from './paced.js';
 
 interface Order {
@@ -20,7 +20,10 @@ interface Order {
   readonly options: ConnectOptions;
 }
 
-type Answer = { readonly kind: 'begun'; readonly leaders: readonly string[]; readonly at: number } | Marked | Judged;
+type ChildResponse =
+  | { readonly kind: 'begun'; readonly leaders: readonly string[]; readonly at: number }
+  | Marked
+  | Judged;
 type Marked = { readonly kind: 'marked'; readonly phase: Phase };
 type Judged = {
   readonly kind: 'judged';
@@ -49,7 +52,7 @@ export class PacedProcess {
   ): Promise<PacedProcess> {
     const order: Order = { callers, seeds, load, options };
     const child = forkScript(context, 'load/paced-process', order, core);
-    const begun = await answerOf<Answer>(child);
+    const begun = await responseOf<ChildResponse>(child);
     if (begun.kind !== 'begun') throw new Error('the load answered before it was asked');
     return new PacedProcess(child, begun.leaders, begun.at);
   }
@@ -61,21 +64,21 @@ export class PacedProcess {
 
   /** Ends the current phase and begins the next one. */
   async mark(): Promise<Phase> {
-    const answer = await this.#ask({ kind: 'mark' });
-    if (answer.kind !== 'marked') throw new Error(`the load answered ${answer.kind}`);
-    return answer.phase;
+    const response = await this.#ask({ kind: 'mark' });
+    if (response.kind !== 'marked') throw new Error(`the load answered ${response.kind}`);
+    return response.phase;
   }
 
   /** Ends the load and reads all keys. A timeline gives the p99 of the two spans. */
   async stop(spans?: Spans): Promise<Judged> {
-    const answer = await this.#ask({ kind: 'stop', spans });
-    if (answer.kind !== 'judged') throw new Error(`the load answered ${answer.kind}`);
-    return answer;
+    const response = await this.#ask({ kind: 'stop', spans });
+    if (response.kind !== 'judged') throw new Error(`the load answered ${response.kind}`);
+    return response;
   }
 
-  #ask(wish: Wish): Promise<Answer> {
+  #ask(wish: Wish): Promise<ChildResponse> {
     this.child.send(wish);
-    return answerOf(this.child);
+    return responseOf(this.child);
   }
 }
 
@@ -90,7 +93,7 @@ async function serve({ callers, seeds, load, options }: Order): Promise<void> {
   const paced = new PacedLoad(client, load, (name) => groups.get(name) ?? 0);
   await paced.fill();
   await paced.start();
-  const tell = (answer: Answer) => process.send?.(answer);
+  const tell = (response: ChildResponse) => process.send?.(response);
   process.on('message', async (wish: Wish) => {
     if (wish.kind === 'mark') return tell({ kind: 'marked', phase: paced.mark() });
     await paced.stop();

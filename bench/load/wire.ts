@@ -47,9 +47,9 @@ export class Wire {
     for (;;) {
       const length = frameBytes(this.#received, 0);
       if (length !== undefined && this.#received.length >= length) {
-        const answer = readResponse(this.#received.subarray(0, length), 0);
+        const response = readResponse(this.#received.subarray(0, length), 0);
         this.#received = this.#received.subarray(length);
-        return answer;
+        return response;
       }
       const next = await this.#chunks.next().catch(() => undefined);
       if (next === undefined || next.done) return undefined;

@@ -32,7 +32,7 @@ export interface Totals {
 }
 
 type Wish = 'heap' | 'stop';
-type News = { readonly sample: Sample } | { readonly failure: Failure } | { readonly answer: unknown };
+type News = { readonly sample: Sample } | { readonly failure: Failure } | { readonly response: unknown };
 
 export class SoakClient {
   readonly samples: Sample[] = [];
@@ -41,7 +41,7 @@ export class SoakClient {
   beganAt = 0;
   readonly #child: ChildProcess;
   readonly #ended: Promise<never>;
-  #answered: (answer: unknown) => void = () => undefined;
+  #onResponse: (response: unknown) => void = () => undefined;
 
   private constructor(child: ChildProcess, onFailure: (failure: Failure) => void) {
     this.#child = child;
@@ -52,7 +52,7 @@ export class SoakClient {
     this.#ended.catch(() => undefined); // the next wish reports it
     child.on('message', (news: News) => {
       if ('sample' in news) this.samples.push(news.sample);
-      else if ('answer' in news) this.#answered(news.answer);
+      else if ('response' in news) this.#onResponse(news.response);
       else {
         this.failures.push(news.failure);
         onFailure(news.failure);
@@ -67,7 +67,7 @@ export class SoakClient {
     const child = fork(compiledScript('soak/client'), [JSON.stringify(seeds.join())], options);
     context.defer(() => void child.kill('SIGKILL'));
     const client = new SoakClient(child, onFailure);
-    client.beganAt = await client.#answer<number>();
+    client.beganAt = await client.#nextResponse<number>();
     return client;
   }
 
@@ -77,20 +77,20 @@ export class SoakClient {
 
   /** Bytes of the heap and of buffers after a full garbage collection. */
   heapBytes(): Promise<number> {
-    return this.#answer('heap');
+    return this.#nextResponse('heap');
   }
 
   /** Ends the load and checks all keys. */
   stop(): Promise<Totals> {
-    return this.#answer('stop');
+    return this.#nextResponse('stop');
   }
 
-  #answer<T>(wish?: Wish): Promise<T> {
-    const answer = new Promise<T>((resolve) => {
-      this.#answered = resolve as (answer: unknown) => void;
+  #nextResponse<T>(wish?: Wish): Promise<T> {
+    const response = new Promise<T>((resolve) => {
+      this.#onResponse = resolve as (response: unknown) => void;
     });
     if (wish !== undefined) this.#child.send(wish);
-    return Promise.race([answer, this.#ended]);
+    return Promise.race([response, this.#ended]);
   }
 }
 
@@ -113,14 +113,14 @@ async function serve(seeds: string): Promise<void> {
     if (wish === 'stop') return stop.abort();
     globalThis.gc?.();
     const { heapUsed, arrayBuffers } = process.memoryUsage();
-    tell({ answer: heapUsed + arrayBuffers });
+    tell({ response: heapUsed + arrayBuffers });
   });
   const operation = () =>
     mix.next().catch((error) => {
       report(error);
       throw error;
     });
-  tell({ answer: Date.now() });
+  tell({ response: Date.now() });
   const { calls, failed } = await runOperation(operation, {
     durationMs: Number.POSITIVE_INFINITY,
     rate: RATE,
@@ -140,7 +140,7 @@ async function serve(seeds: string): Promise<void> {
     degraded,
     unstored,
   };
-  tell({ answer: totals });
+  tell({ response: totals });
   await client.close();
 }
 

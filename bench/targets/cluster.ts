@@ -37,8 +37,8 @@ export class BenchCluster extends Cluster {
   /** Sends an operator's request to a node: POST /v1/members/PATH. */
   async ask(path: string): Promise<void> {
     const headers = { 'x-henge-operator': 'bench' };
-    const answer = await fetch(`${this.nodes[0]?.http}/v1/members/${path}`, { method: 'POST', headers });
-    if (!answer.ok) throw new Error(`${path} was refused: ${await answer.text()}`);
+    const response = await fetch(`${this.nodes[0]?.http}/v1/members/${path}`, { method: 'POST', headers });
+    if (!response.ok) throw new Error(`${path} was refused: ${await response.text()}`);
   }
 
   /** Makes a node that does not run lose its data. */

@@ -335,13 +335,13 @@ async function fillOne({ host, port }: Endpoint, keys: readonly string[], value:
     socket.write(
       part.map((key) => `*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$${value.length}\r\n${value}\r\n`).join(''),
     );
-    await answered(socket, part.length);
+    await awaitResponses(socket, part.length);
   }
   socket.destroy();
 }
 
 /** Resolves when `count` SETs were answered. Throws if one was refused. */
-async function answered(socket: Socket, count: number): Promise<void> {
+async function awaitResponses(socket: Socket, count: number): Promise<void> {
   for (let bytes = 0; bytes < count * OK_BYTES; ) {
     const [chunk] = (await once(socket, 'data')) as [Buffer];
     if (chunk.includes('-')) throw new Error(`redis refused a SET: ${chunk}`);

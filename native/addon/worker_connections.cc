@@ -237,7 +237,7 @@ napi_value greet(const Call& call, WorkerBox& box) {
   std::string_view answer;
   if (!readConnection(call, &connection)) return nullptr;
   if (!call.at(1, "role").integer(protocol::Role::CLIENT, protocol::Role::FEED, &role)) return nullptr;
-  if (!call.at(2, "nodeNumber").integer(0, UINT16_MAX, &node) || !call.at(3, "answer").bytes(&answer)) return nullptr;
+  if (!call.at(2, "nodeNumber").integer(0, UINT16_MAX, &node) || !call.at(3, "response").bytes(&answer)) return nullptr;
   std::shared_ptr<Rights> rights;
   if (!readRights(call, 4, &rights)) return nullptr;
   box.wake();
@@ -352,7 +352,7 @@ std::vector<Method> connectionMethods() {
       {"deliver", locked<deliver>},
       {"greet", locked<greet>},
       {"login", locked<login>},
-      {"answer", locked<tell<&Engine::answer>>},
+      {"respond", locked<tell<&Engine::answer>>},
       {"publish", locked<tell<&Engine::publish>>},
       {"publishSlots", locked<tell<&Engine::publishSlots>>},
       {"subscribe", locked<tell<&Engine::subscribe>>},

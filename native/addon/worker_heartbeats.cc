@@ -22,7 +22,7 @@ static napi_value makeValue(napi_env env, const ClockOffset& offset) {
 }
 
 static napi_value makeValue(napi_env env, const LinkReading& link) {
-  return makeRecord(env, "connection, answers, roundTrips, roundTripMs, waitedMs, owedMs, isAhead", link.connection,
+  return makeRecord(env, "connection, responses, roundTrips, roundTripMs, waitedMs, owedMs, isAhead", link.connection,
                     link.answers, link.roundTrips, link.roundTripMs, link.waitedMs, link.owedMs, link.isAhead);
 }
 
@@ -48,7 +48,7 @@ napi_value takeHeartbeatNews(const Call& call, WorkerBox& box) {
   if (!beats.hasNews()) return nullptr;
   const BeatNews news = beats.takeNews();
   hold.unlock();
-  return makeRecord(call.env(), "heard, answers", news.heard, news.answers);
+  return makeRecord(call.env(), "heard, responses", news.heard, news.answers);
 }
 
 }  // namespace

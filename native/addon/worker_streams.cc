@@ -103,7 +103,7 @@ napi_value streamsDueInMs(const Call& call, WorkerBox& box) {
 std::vector<Method> streamMethods() {
   return {
       {"stream", unlocked<stream>},            // takes the lock itself
-      {"takeAnswers", unlocked<takeAnswers>},  // likewise
+      {"takeResponses", unlocked<takeAnswers>},  // likewise
       {"stopStream", locked<tellStreams<&Streams::stop>>},
       {"paceStreams", locked<tellStreams<&Streams::setPace>>},
       {"streamsDueInMs", locked<streamsDueInMs>},

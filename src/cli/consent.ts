@@ -13,7 +13,8 @@ export async function askForConsent(warnings: readonly ChangeWarning[]): Promise
   if (!dropsItems || !(process.stdout.isTTY && process.stderr.isTTY && process.stdin.isTTY)) return;
   process.stderr.write('Go on? [y/N] ');
   const lines = createInterface({ input: process.stdin, terminal: false });
-  const answer = await new Promise<string>((resolve) => lines.once('line', resolve).once('close', () => resolve('')));
+  const response = await new Promise<string>((resolve) => lines.once('line', resolve).once('close', () => resolve('')));
   lines.close();
-  if (!/^y(es)?$/i.test(answer.trim())) throw new Failure('Nothing was changed. With --yes the command does not ask.');
+  if (!/^y(es)?$/i.test(response.trim()))
+    throw new Failure('Nothing was changed. With --yes the command does not ask.');
 }

@@ -213,7 +213,7 @@ const PROGRESS_MS_MAX = 1_000;
 const HIT_RATIO_LOW = 0.5;
 
 const CLUSTER: readonly ((report: AssessedCluster) => readonly Finding[])[] = [
-  function answers({ nodes }) {
+  function responses({ nodes }) {
     return nodes.every(({ isAnswering }) => isAnswering) ? [{ level: 'ok', text: 'all nodes answer' }] : [];
   },
   function assessment({ findings }) {

@@ -9,7 +9,7 @@ import {
   type SwapPlan,
   sharesOf,
 } from '../cluster/index.js';
-import { ANSWER_MS_MAX } from '../status/ask-members.js';
+import { RESPONSE_MS_MAX } from '../status/ask-members.js';
 import { until } from '../system/until.js';
 import { type ClusterOptions, Failure, printResult } from './command.js';
 import { leadersIn, tellCluster } from './operator.js';
@@ -28,7 +28,7 @@ export async function readLoad(cluster: Henge): Promise<LoadShares | undefined> 
   const asked = topology.members
     .filter(({ state }) => state !== 'away')
     .map(
-      async ({ name }) => [name, (await cluster.operate(name, { kind: 'load' }, ANSWER_MS_MAX)) as NodeLoad] as const,
+      async ({ name }) => [name, (await cluster.operate(name, { kind: 'load' }, RESPONSE_MS_MAX)) as NodeLoad] as const,
     );
   const loads = await Promise.all(asked).catch(() => undefined);
   const shares = loads && sharesOf(topology, new Map(loads));

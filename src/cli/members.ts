@@ -201,7 +201,7 @@ async function waitUntil(
     },
     isDone: async () => {
       if (isOver(await topologyOf(cluster))) return true;
-      for (const [command, answer] of accepted) why ??= latest && whyCancelled(command, answer, latest);
+      for (const [command, response] of accepted) why ??= latest && whyCancelled(command, response, latest);
       if (why !== undefined) return true;
       if (performance.now() > deadlineMs) throw new Failure('the change is still under way, and goes on');
       return false;

@@ -18,11 +18,11 @@ export const UNKNOWN = 'unknown command for operators';
  * command; otherwise all nodes refuse for the same reason. Resolves to the answer (cluster/operator.ts).
  * @throws Failure when no node answers, or all refuse
  */
-export async function tellCluster<Answer = RebalanceStatus>(
+export async function tellCluster<PeerResponse = RebalanceStatus>(
   cluster: Pick<Henge, 'topology' | 'operate'>,
   command: OperatorCommand | QuotaCommand | RegionCommand,
   deadlineMs = COMMAND_MS_MAX,
-): Promise<Answer> {
+): Promise<PeerResponse> {
   const { members } = await cluster.topology();
   // By their wording: under load, each node finds other figures for the same reason.
   const reasons = new Map<string, string>();
@@ -33,7 +33,7 @@ export async function tellCluster<Answer = RebalanceStatus>(
   // A seed that waits to join is asked first to remove members, since none of them may be left.
   for (const name of command.kind === 'remove' ? ['', ...present] : present) {
     try {
-      return (await cluster.operate(name, command, deadlineMs)) as Answer;
+      return (await cluster.operate(name, command, deadlineMs)) as PeerResponse;
     } catch (error) {
       const { code, message } = error as Error & Partial<HengeError>;
       // A node that is down says nothing about the command.

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import type { Henge, HengeError, Topology } from '../client/index.js';
-import type { StopAnswer, StopCommand, StopVerdict } from '../cluster/index.js';
+import type { StopCommand, StopResponse, StopVerdict } from '../cluster/index.js';
 import { stopWarnings } from '../status/shrinking.js';
 import {
   type ClusterOptions,
@@ -110,7 +110,7 @@ const topologyOf = (cluster: Henge): Promise<Topology> => cluster.topology().cat
 function tell(cluster: Henge, request: Pick<StopCommand, 'node' | 'action'>, options: Options, isMember = true) {
   const checksFiles = request.action === 'ask' && !options.ignoreFiles;
   const command: StopCommand = { kind: 'stop', ...request, holdMs: options.hold, checksFiles };
-  return cluster.operate(isMember ? request.node : '', command, options.deadline) as Promise<StopAnswer>;
+  return cluster.operate(isMember ? request.node : '', command, options.deadline) as Promise<StopResponse>;
 }
 
 /** In a rolling upgrade the command is newer than the node. */

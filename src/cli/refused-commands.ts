@@ -4,14 +4,14 @@ import { printableLine } from '../formats/printable.js';
 import { count, duration } from '../formats/wording.js';
 import { type ClusterRefusal, type NodeRefusals, sumRefusals } from '../status/refused-commands.js';
 
-const ANSWER_MS_MAX = 5_000;
+const RESPONSE_MS_MAX = 5_000;
 /** Commands listed for one reason. */
 const COMMANDS_MAX = 10;
 
 /** Leaves out the nodes that do not answer. */
 export async function examineRefusals(cluster: Henge, nodes: readonly string[]) {
-  const answers = await Promise.allSettled(nodes.map((name) => ask(cluster, name)));
-  const rows = sumRefusals(answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : [])));
+  const responses = await Promise.allSettled(nodes.map((name) => ask(cluster, name)));
+  const rows = sumRefusals(responses.flatMap((response) => (response.status === 'fulfilled' ? [response.value] : [])));
   return [...new Map(rows.map((row) => [row.reason, row])).values()].map(({ reason, text, remedy }) => {
     const lines = rows.filter((row) => row.reason === reason).map((row) => printableLine(lineOf(row)));
     const more = lines.length > COMMANDS_MAX ? [`and ${lines.length - COMMANDS_MAX} more`] : [];
@@ -23,8 +23,8 @@ export async function examineRefusals(cluster: Henge, nodes: readonly string[]) 
 /** A seed forwards the question only for admins, but STATS for every user. So the counts come from STATS. */
 async function ask(cluster: Henge, node: string): Promise<NodeRefusals> {
   const { refusedCommands = [] } = await cluster.stats(node);
-  const answer = await cluster.operate(node, { kind: 'refusals' }, ANSWER_MS_MAX).catch(() => ({ clients: [] }));
-  return { commands: refusedCommands as NodeRefusals['commands'], clients: (answer as NodeRefusals).clients };
+  const response = await cluster.operate(node, { kind: 'refusals' }, RESPONSE_MS_MAX).catch(() => ({ clients: [] }));
+  return { commands: refusedCommands as NodeRefusals['commands'], clients: (response as NodeRefusals).clients };
 }
 
 function lineOf({ command, count: times, agoMs, clients }: ClusterRefusal): string {

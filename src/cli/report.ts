@@ -9,7 +9,7 @@ import { Routes } from '../client/routing/router.js';
 import type { RebalanceStatus } from '../cluster/index.js';
 import { largestTagText } from '../formats/tag-skew.js';
 import { NO_NODE, SLOTS, slotOf, withoutBypass } from '../ring/index.js';
-import { answerOf, askMembers } from '../status/ask-members.js';
+import { askMembers, responseOf } from '../status/ask-members.js';
 import {
   type Assessment,
   assess,
@@ -127,8 +127,10 @@ async function assessMembers(cluster: Henge, topology: Topology): Promise<Assess
     isOfInterest ? tellCluster(cluster, { kind: 'progress' }).catch(() => undefined) : undefined,
     topology.sharing?.isLinked ? readRegions(cluster, topology) : undefined,
   ]);
-  const answers = read.flatMap(({ report, answer }) => (answer === undefined ? [] : [[report.name, answer] as const]));
-  const { members, ...assessment } = assess(topology, new Map(answers), regionWarnings(regions, Date.now()));
+  const responses = read.flatMap(({ report, response }) =>
+    response === undefined ? [] : [[report.name, response] as const],
+  );
+  const { members, ...assessment } = assess(topology, new Map(responses), regionWarnings(regions, Date.now()));
   const nodes = read.map(({ report }, index) => ({ ...report, ...(members[index] as MemberAssessment) }));
   const findings = await Promise.all(assessment.findings.map((finding) => withTag(cluster, finding)));
   return { epoch, rf, nodes, ...assessment, findings, rebalance, ...(regions && { regions }) };
@@ -141,8 +143,8 @@ const TAG_MS_MAX = 2_000;
 async function withTag(cluster: Henge, finding: ClusterFinding): Promise<ClusterFinding> {
   const [worst] = finding.nodes;
   if (finding.code !== 'hash-tag' || worst === undefined) return finding;
-  const answer = await cluster.operate(worst, { kind: 'hash-tag' }, TAG_MS_MAX).catch(() => ({}));
-  const { largestTag } = answer as Pick<NodeUsage, 'largestTag'>;
+  const response = await cluster.operate(worst, { kind: 'hash-tag' }, TAG_MS_MAX).catch(() => ({}));
+  const { largestTag } = response as Pick<NodeUsage, 'largestTag'>;
   return largestTag === undefined ? finding : { ...finding, cause: largestTagText(largestTag) };
 }
 
@@ -152,10 +154,12 @@ const REGIONS_MS_MAX = 2_000;
 /** Takes the answer with the newest report, since a node that is cut off has an old one. Older releases refuse. */
 async function readRegions(cluster: Henge, { members }: Topology): Promise<RegionsStatus | undefined> {
   const present = members.filter(({ state }) => state !== 'away');
-  const answers = await Promise.allSettled(
+  const responses = await Promise.allSettled(
     present.map(({ name }) => cluster.operate(name, { kind: 'regions' }, REGIONS_MS_MAX) as Promise<RegionsStatus>),
   );
-  const known = answers.flatMap((answer) => (answer.status === 'fulfilled' ? (ifLinked(answer.value) ?? []) : []));
+  const known = responses.flatMap((response) =>
+    response.status === 'fulfilled' ? (ifLinked(response.value) ?? []) : [],
+  );
   return known.sort((a, b) => a.reportAgeMs - b.reportAgeMs)[0];
 }
 
@@ -164,14 +168,14 @@ function readNodes(cluster: Henge, topology: Topology) {
   const nodes = withoutBypass(topology).members.map(async (member, index) => {
     // A node that does not answer is a finding here, and not an error.
     let why: string | undefined;
-    const stats = await answerOf(member, cluster.stats(member.name)).catch(({ cause }) => {
+    const stats = await responseOf(member, cluster.stats(member.name)).catch(({ cause }) => {
       if (cause instanceof Error) why = cause.message;
       return undefined;
     });
     // While slots are handed over one by one, only the nodes know which of them they lead.
     const led = topology.next === undefined ? slots[index] : (stats?.slots as number | undefined);
     const report: NodeReport = { ...nodeReport(member, led ?? 0, stats), ...(why !== undefined && { reasons: [why] }) };
-    return { report, answer: (stats as MemberStats | undefined) ?? why };
+    return { report, response: (stats as MemberStats | undefined) ?? why };
   });
   return Promise.all(nodes);
 }

@@ -32,18 +32,18 @@ async function gather(cluster: Henge, deadlineMs: number): Promise<Report> {
   const { members } = await cluster.topology();
   const ask = async (name: string) =>
     (await cluster.operate(name, { kind: 'slow' }, deadlineMs).catch((error) => error)) as SlowRequests<string> | Error;
-  const answers = await Promise.all(
-    members.map(async ({ name, state }) => ({ name, answer: state === 'away' ? undefined : await ask(name) })),
+  const responses = await Promise.all(
+    members.map(async ({ name, state }) => ({ name, response: state === 'away' ? undefined : await ask(name) })),
   );
   const report: Report = { requests: [], nodes: [], incomplete: [] };
-  for (const { name, answer } of answers) {
-    if (answer === undefined || answer instanceof Error) {
-      const { code, why } = answer ? silenceOf(answer) : { code: 'away', why: 'it is away' };
+  for (const { name, response } of responses) {
+    if (response === undefined || response instanceof Error) {
+      const { code, why } = response ? silenceOf(response) : { code: 'away', why: 'it is away' };
       report.incomplete.push({ code, text: `the requests of node ${name} are missing: ${why}` });
       continue;
     }
-    report.nodes.push({ name, thresholdMicroseconds: answer.microseconds < 0 ? null : answer.microseconds });
-    report.requests.push(...answer.lines.map((line) => shownRequest(name, line)));
+    report.nodes.push({ name, thresholdMicroseconds: response.microseconds < 0 ? null : response.microseconds });
+    report.requests.push(...response.lines.map((line) => shownRequest(name, line)));
   }
   report.requests.sort((a, b) => b.atMs - a.atMs);
   return report;

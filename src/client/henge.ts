@@ -334,8 +334,8 @@ export class Henge extends Keyspace implements AsyncDisposable {
   /** Sends a request whose answer is JSON. */
   async #askNode(nodeName: string, draft: Draft): Promise<unknown> {
     if (this.#fleet.isClosing) throw closedError();
-    const answer = (await this.#fleet.issueTo(nodeName, draft)) as ResponseFrame;
-    return JSON.parse(answer.value.toString());
+    const response = (await this.#fleet.issueTo(nodeName, draft)) as ResponseFrame;
+    return JSON.parse(response.value.toString());
   }
 
   /**

@@ -5,7 +5,6 @@ export type { WaitUntil } from './base/background.js';
 export { HengeError, type HengeErrorCode } from './base/errors.js';
 export type { Key } from './base/key.js';
 export type { Ttl } from './base/times.js';
-export type { Count, Entry } from './calls/answer.js';
 export type {
   AckLevel,
   CallDefaultOptions,
@@ -18,6 +17,7 @@ export type {
   StoreOptions,
   WriteOptions,
 } from './calls/options.js';
+export type { Count, Entry } from './calls/response.js';
 export type { ChannelCounts } from './channels/channels.js';
 export type { ChannelTarget, SubscribeOptions } from './channels/options.js';
 export type { ChannelEvent, Subscription } from './channels/subscription.js';

@@ -7,7 +7,7 @@ export { MEMBERS_MAX, membersMaxFor } from './control/capacity.js';
 export { CLOCK_OFF_MS } from './control/clock.js';
 export { type Decision, decide, type Known } from './control/coordinator.js';
 export type { ClusterHealth, NodeHealth } from './control/demotion.js';
-export { type ControlEnv, type ControlLease, ProbeAnswer, type ProbeResult, type Timer } from './control/env.js';
+export { type ControlEnv, type ControlLease, ProbeResponse, type ProbeResult, type Timer } from './control/env.js';
 export { obstacleToFactor } from './control/factor.js';
 export { LAPSE_SLACK_MS } from './control/member.js';
 export { ControlPlane } from './control/plane.js';

@@ -64,7 +64,7 @@ export interface DemotionStatus {
   readonly counter: number;
 }
 
-export type CommandAnswer =
+export type CommandResponse =
   | RebalanceStatus
   | DemotionStatus
   | SwapPlan
@@ -94,7 +94,7 @@ export const StopCommand = z.object({
 });
 export type StopCommand = Readonly<z.infer<typeof StopCommand>>;
 
-export interface StopAnswer {
+export interface StopResponse {
   /** Only for `ask`. */
   readonly verdict: StopVerdict | undefined;
   readonly isStopping: boolean;

@@ -40,10 +40,10 @@ export class Connection {
   #isWriting = false;
   #state: 'new' | 'greeted' | 'ending' = 'new';
 
-  /** If `answer` throws, the request counts as invalid, and the connection ends. */
+  /** If `respond` throws, the request counts as invalid, and the connection ends. */
   constructor(
     private readonly socket: Socket,
-    private readonly answer: (frame: RequestFrame) => Reply,
+    private readonly respond: (frame: RequestFrame) => Reply,
   ) {
     socket.on('error', () => socket.destroy());
     socket.on('data', (chunk) => {
@@ -81,7 +81,7 @@ export class Connection {
       id = bytes.readUInt32LE(8);
       const frame = readRequest(bytes, 0);
       if (isFirst !== (frame.opcode === Opcode.HELLO)) throw new RangeError('HELLO must come first, and only once');
-      const reply = checkRequest(frame) ?? this.answer(frame);
+      const reply = checkRequest(frame) ?? this.respond(frame);
       this.#send(responseFrame({ ...reply, id }));
       if (isFirst) this.#state = reply.status === Status.OK ? 'greeted' : 'ending';
     } catch (error) {

@@ -12,7 +12,7 @@ import { MemoryNode, type Reply } from '../client/testing/memory-node.js';
 import {
   CLUSTER_ID_BYTES,
   Feature,
-  helloAnswerExtras,
+  helloResponseExtras,
   negotiate,
   Opcode,
   OWN_OFFER,
@@ -80,7 +80,7 @@ export class DevServer implements AsyncDisposable {
   }
 
   #accept(socket: Socket): void {
-    const connection: Connection = new Connection(socket, (frame) => this.#answer(connection, frame));
+    const connection: Connection = new Connection(socket, (frame) => this.#respond(connection, frame));
     this.#connections.add(connection);
     socket.on('close', () => {
       this.#connections.delete(connection);
@@ -89,7 +89,7 @@ export class DevServer implements AsyncDisposable {
     });
   }
 
-  #answer(connection: Connection, frame: RequestFrame): Reply {
+  #respond(connection: Connection, frame: RequestFrame): Reply {
     switch (frame.opcode) {
       case Opcode.HELLO:
         return this.#greet(frame);
@@ -103,7 +103,7 @@ export class DevServer implements AsyncDisposable {
       case Opcode.STATS:
         return this.#stats();
       case Opcode.OPERATE:
-        return this.#history.answer(frame.value) ?? refusal('the in-memory node of henge dev lacks this command');
+        return this.#history.respond(frame.value) ?? refusal('the in-memory node of henge dev lacks this command');
       case Opcode.WATCH:
         return this.#watches.watch(connection, frame.value);
       case Opcode.LISTEN:
@@ -122,7 +122,13 @@ export class DevServer implements AsyncDisposable {
     const agreement = negotiate(offer, { ...OWN_OFFER, features: FEATURES });
     if (agreement === undefined) return refusal('there is no common version of the protocol');
     const limits = { valueBytesMax: this.#node.valueBytesMax, frameBytesMax: FRAME_BYTES_MAX };
-    const extras = helloAnswerExtras({ ...agreement, ...limits, nodeNumber: 1, epoch: 1, clusterId: this.#clusterId });
+    const extras = helloResponseExtras({
+      ...agreement,
+      ...limits,
+      nodeNumber: 1,
+      epoch: 1,
+      clusterId: this.#clusterId,
+    });
     return { status: Status.OK, extras, value: Buffer.from(this.name) };
   }
 

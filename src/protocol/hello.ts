@@ -38,7 +38,7 @@ export interface Agreement {
   readonly features: number;
 }
 
-export interface HelloAnswer extends Agreement {
+export interface HelloResponse extends Agreement {
   readonly nodeNumber: number;
   readonly epoch: number;
   readonly valueBytesMax: number;
@@ -76,8 +76,8 @@ export function readHello(extras: Buffer): (Offer & { readonly role: number }) |
 }
 
 /** An empty set of features is left out, so a client that knows no features gets the 16 bytes it expects. */
-export function helloAnswerExtras(answer: HelloAnswer): Buffer {
-  const { version, features, nodeNumber, epoch, valueBytesMax, frameBytesMax, clusterId } = answer;
+export function helloResponseExtras(response: HelloResponse): Buffer {
+  const { version, features, nodeNumber, epoch, valueBytesMax, frameBytesMax, clusterId } = response;
   const extras = Buffer.alloc(HELLO_ANSWER_BYTES + (features === 0 ? 0 : FEATURES_BYTES));
   extras.writeUInt8(version, 0);
   extras.writeUInt16LE(nodeNumber, 2);
@@ -90,7 +90,7 @@ export function helloAnswerExtras(answer: HelloAnswer): Buffer {
 }
 
 /** Reads the extras of the answer to a HELLO; undefined when they are too short to be one. */
-export function readHelloAnswer(extras: Buffer): HelloAnswer | undefined {
+export function readHelloResponse(extras: Buffer): HelloResponse | undefined {
   if (extras.length < HELLO_ANSWER_BYTES) return undefined;
   const features = extras.length < CLUSTER_ID_AT ? 0 : extras.readUInt32LE(HELLO_ANSWER_BYTES);
   const id = extras.subarray(CLUSTER_ID_AT, CLUSTER_ID_AT + CLUSTER_ID_BYTES);

@@ -81,7 +81,7 @@ export interface MemberStats extends Partial<Holdings>, Partial<PeerFigures>, Sh
 }
 
 /** By member name: its statistics, or why it gave none. */
-export type Answers = ReadonlyMap<string, MemberStats | string>;
+export type StatsResponses = ReadonlyMap<string, MemberStats | string>;
 
 export interface ClusterFinding {
   readonly level: 'problem' | 'warning';
@@ -152,13 +152,13 @@ interface Node extends Member {
 
 export function assess(
   topology: AssessedTopology,
-  answers: Answers,
+  responses: StatsResponses,
   ofRegions: readonly RegionWarning[] = [],
 ): Assessment {
   const nodes = withoutBypass(topology).members.map((member): Node => {
-    const answer = answers.get(member.name);
-    const isSilent = typeof answer !== 'object';
-    return { ...member, stats: isSilent ? undefined : answer, whySilent: isSilent ? answer : undefined };
+    const response = responses.get(member.name);
+    const isSilent = typeof response !== 'object';
+    return { ...member, stats: isSilent ? undefined : response, whySilent: isSilent ? response : undefined };
   });
   const observed = observe(nodes, topology.epoch);
   const redundancy = redundancyOf(topology, observed);

@@ -92,13 +92,13 @@ function clientText({ client, address }: RefusedClient): string {
 }
 
 /** One row for each reason and command, the most frequent first. */
-export function sumRefusals(answers: readonly NodeRefusals[]): ClusterRefusal[] {
+export function sumRefusals(responses: readonly NodeRefusals[]): ClusterRefusal[] {
   const sums = new Map<string, RefusedCommand>();
-  for (const row of answers.flatMap(({ commands }) => commands)) {
+  for (const row of responses.flatMap(({ commands }) => commands)) {
     const { count = 0, agoMs = row.agoMs } = sums.get(subjectOf(row)) ?? {};
     sums.set(subjectOf(row), { ...row, count: count + row.count, agoMs: Math.min(agoMs, row.agoMs) });
   }
-  const latest = latestClients(answers.flatMap(({ clients }) => clients));
+  const latest = latestClients(responses.flatMap(({ clients }) => clients));
   const rows = [...sums].map(([subject, sum]) => {
     const clients = latest.filter((row) => subjectOf(row) === subject).map(clientText);
     return { ...sum, ...explainRefusal(sum.reason), clients };

@@ -11,7 +11,7 @@ export interface Removal {
   readonly isOriginTold: boolean;
 }
 
-export type RegionAnswer =
+export type RegionResponse =
   | RegionsStatus
   | FollowGrant
   | Removal

@@ -191,7 +191,7 @@ export interface NativeWorker
     NativeUsage {
   /**
    * Begins to serve. Returns the system interface in use: epoll if io_uring was chosen and the kernel refuses it.
-   * `onNews` is called when takeNews() or takeAnswers() have something.
+   * `onNews` is called when takeNews() or takeResponses() have something.
    */
   serve(options: EngineOptions, onNews: () => void): Io;
   /** Accepts connections from a listening socket, which belongs to the worker from now on. */
@@ -226,13 +226,13 @@ export interface NativeWorker
     connection: number,
     role: number,
     nodeNumber: number,
-    answer: Uint8Array,
+    response: Uint8Array,
     /** Bits of UserRole, and prefixes of keys, u16 length + prefix. Missing: the client may do everything. */
     roles?: number,
     prefixes?: Uint8Array,
   ): boolean;
   /** Sends the answer to a control frame, or a pushed frame. */
-  answer(connection: number, frame: Uint8Array): void;
+  respond(connection: number, frame: Uint8Array): void;
   /** From now on the connection gets the frames of publish(). */
   subscribe(connection: number, isToldOfSlots: boolean): void;
   publish(frame: Uint8Array): void;
@@ -254,15 +254,15 @@ export interface NativeWorker
   linkUp(connection: number, nodeNumber: number, features: number): boolean;
   /**
    * Sends a request from JavaScript on a link. `frame` is a whole frame; it is copied, and gets the next id of the
-   * link, which is returned. takeAnswers() has the answer later. 0: the link is gone, or too many requests are under
+   * link, which is returned. takeResponses() has the answer later. 0: the link is gone, or too many requests are under
    * way on it.
    */
   request(connection: number, frame: Uint8Array): number;
   /** Answers to request() and stream(). `status` is 0xff when the link was lost. */
-  takeAnswers(): LinkAnswer[];
+  takeResponses(): LinkResponse[];
   /** Number of requests that have run or were forwarded, and wait for other nodes. Redis commands do not count. */
   waiting(): number;
-  /** Undefined: there is no news, and takeAnswers() has nothing either. */
+  /** Undefined: there is no news, and takeResponses() has nothing either. */
   takeNews(): WorkerNews | undefined;
   connections(): ConnectionCounts;
   takeRefusals(): NativeRefusals;
@@ -388,7 +388,7 @@ export interface NativeWorker
   abandon(): void;
 }
 
-export interface LinkAnswer {
+export interface LinkResponse {
   readonly connection: number;
   readonly requestId: number;
   readonly status: number;

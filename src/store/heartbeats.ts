@@ -2,7 +2,7 @@
 import type { SlotBits } from './slots.js';
 
 /** The last answer to a heartbeat on a link. */
-export interface HeartbeatAnswer {
+export interface HeartbeatResponse {
   readonly connection: number;
   readonly nodeNumber: number;
   readonly epoch: number;
@@ -20,14 +20,14 @@ export interface HeartbeatNews {
   /** Heartbeats that name another epoch than before or a newer one than this node's, or whose sender is not met yet. */
   readonly heard: readonly { readonly nodeNumber: number; readonly epoch: number }[];
   /** Answers that are the first on their links, differ from the one before, are lacking, or name a newer epoch. */
-  readonly answers: readonly HeartbeatAnswer[];
+  readonly responses: readonly HeartbeatResponse[];
 }
 
 export interface LinkReading {
   /** This worker's link to the peer; -1: there is none. */
   readonly connection: number;
   /** Answers on that link: all, and those to heartbeats. */
-  readonly answers: number;
+  readonly responses: number;
   readonly roundTrips: number;
   /** Of the last heartbeat. */
   readonly roundTripMs: number;

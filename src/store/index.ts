@@ -5,7 +5,7 @@ export * from './connections.js';
 export * from './descriptors.js';
 export * from './finding.js';
 export * from './forwarding.js';
-export type { HeartbeatAnswer, HeartbeatNews, LinkReading } from './heartbeats.js';
+export type { HeartbeatNews, HeartbeatResponse, LinkReading } from './heartbeats.js';
 export * from './inspection.js';
 export { checkPlatform, loadAddon } from './load.js';
 export type { ArenaQuota } from './quotas.js';

@@ -10,7 +10,7 @@ const SAMPLE_MAX = 14_000;
 /** A command has at most 32 KiB. */
 const MISSES_PER_QUESTION = 1_400;
 const MISS_BYTES = 16;
-const ANSWER_MS_MAX = 2_000;
+const RESPONSE_MS_MAX = 2_000;
 
 export interface ExplainedMiss {
   readonly shape: string;
@@ -22,27 +22,31 @@ export interface ExplainedMiss {
 
 export async function explainMisses(
   cluster: Pick<Henge, 'operate'>,
-  answers: ReadonlyMap<string, NodeUsage>,
+  responses: ReadonlyMap<string, NodeUsage>,
 ): Promise<readonly ExplainedMiss[]> {
-  if (answers.size < 2) return [];
-  const sample = sampleOf(answers);
+  if (responses.size < 2) return [];
+  const sample = sampleOf(responses);
   const ask = async (name: string): Promise<void> => {
     const foreign = sample.filter(({ node }) => node !== name);
     for (let from = 0; from < foreign.length; from += MISSES_PER_QUESTION) {
       const part = foreign.slice(from, from + MISSES_PER_QUESTION);
-      const causes = (await cluster.operate(name, { kind: 'causes', misses: packed(part) }, ANSWER_MS_MAX)) as number[];
+      const causes = (await cluster.operate(
+        name,
+        { kind: 'causes', misses: packed(part) },
+        RESPONSE_MS_MAX,
+      )) as number[];
       for (const [at, miss] of part.entries()) miss.cause ||= causes[at] ?? 0;
     }
   };
   // The keys of a node that fails now stay absent: not known to have been stored.
-  await Promise.allSettled([...answers.keys()].map(ask));
+  await Promise.allSettled([...responses.keys()].map(ask));
   return sample;
 }
 
 /** Takes only keys whose removal every node would remember. */
-function sampleOf(answers: ReadonlyMap<string, NodeUsage>) {
-  for (let least = Math.max(...[...answers.values()].map(({ reads }) => reads.removalsLevel)); ; least++) {
-    const sample = [...answers].flatMap(([node, { reads }]) => {
+function sampleOf(responses: ReadonlyMap<string, NodeUsage>) {
+  for (let least = Math.max(...[...responses.values()].map(({ reads }) => reads.removalsLevel)); ; least++) {
+    const sample = [...responses].flatMap(([node, { reads }]) => {
       const stride = 2 ** Math.max(least, reads.level);
       return reads.unexplained
         .filter(({ id }) => Buffer.from(id, 'hex').readUInt32LE() % stride === 0)

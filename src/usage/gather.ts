@@ -58,20 +58,20 @@ export async function readUsage(
   const [arrived, failures] = [new Map<string, NodeUsage>(), new Map<string, HengeError>()];
   const ask = (name: string) =>
     cluster.operate(name, question, deadlineMs).then(
-      (answer) => arrived.set(name, answer as NodeUsage),
+      (response) => arrived.set(name, response as NodeUsage),
       (error: HengeError) => failures.set(name, error),
     );
   const present = members.filter(({ state }) => state !== 'away');
   const departed = await awaitPresent(cluster, new Map(present.map(({ name }) => [name, ask(name)])));
   // A member that went away may still answer while the misses are explained.
-  const answers = new Map(arrived);
+  const responses = new Map(arrived);
   const failure = [...failures.values()].find((error) => !isOfOldRelease(error));
-  if (answers.size === 0 && failure !== undefined) throw failure;
-  const explained = await explainMisses(cluster, answers);
-  const gaps = gapsOf({ ...topology, members }, answers, { failures, departed });
+  if (responses.size === 0 && failure !== undefined) throw failure;
+  const explained = await explainMisses(cluster, responses);
+  const gaps = gapsOf({ ...topology, members }, responses, { failures, departed });
   const copies = Math.max(1, Math.min(topology.rf, topology.members.length));
-  const skew = skewOf(topology, answers);
-  return reportOf({ nodes: [...answers.values()], explained, gaps, copies, skew }, pattern, options);
+  const skew = skewOf(topology, responses);
+  return reportOf({ nodes: [...responses.values()], explained, gaps, copies, skew }, pattern, options);
 }
 
 interface Gathered {
@@ -147,12 +147,12 @@ function largestOf(nodes: readonly NodeUsage[], pattern: GroupPattern): UsageRep
 
 function gapsOf(
   { members, next }: Topology,
-  answers: ReadonlyMap<string, NodeUsage>,
+  responses: ReadonlyMap<string, NodeUsage>,
   { failures, departed }: { failures: ReadonlyMap<string, HengeError>; departed: ReadonlySet<string> },
 ): UsageNote[] {
-  const windowMs = windowOf([...answers.values()]);
+  const windowMs = windowOf([...responses.values()]);
   const gapOf = (name: string): UsageNote | undefined => {
-    const [uptimeMs, error] = [answers.get(name)?.uptimeMs, failures.get(name)];
+    const [uptimeMs, error] = [responses.get(name)?.uptimeMs, failures.get(name)];
     if (departed.has(name)) return { code: 'away', text: `the items and reads of ${name} are missing: it is away` };
     if (error !== undefined) {
       const [code, why]: [UsageNote['code'], string] = isOfOldRelease(error)

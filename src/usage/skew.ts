@@ -12,20 +12,20 @@ export interface Skew {
   readonly isMainCause: boolean;
 }
 
-export function skewOf({ members, rf }: Topology, answers: ReadonlyMap<string, NodeUsage>): Skew | undefined {
+export function skewOf({ members, rf }: Topology, responses: ReadonlyMap<string, NodeUsage>): Skew | undefined {
   const holders = members.map((member) => {
-    const answer = answers.get(member.name);
-    return { ...member, memory: answer?.stats.memory, largeSlots: answer?.largeSlots };
+    const response = responses.get(member.name);
+    return { ...member, memory: response?.stats.memory, largeSlots: response?.largeSlots };
   });
   const found = skewFinding(tagSkewsOf(holders, rf));
   if (found === undefined) return undefined;
   const { code, nodes, text, remedy } = found;
-  const filled = nodes.flatMap((name) => answers.get(name) ?? []);
+  const filled = nodes.flatMap((name) => responses.get(name) ?? []);
   const tag = filled[0]?.largestTag;
   return {
     finding: { code, text: `${text}${tag === undefined ? '' : `: ${largestTagText(tag)}`}. ${remedy}` },
     curveNote: { code, text: 'the prediction assumes that hash tags still keep keys from spreading over the nodes' },
-    isMainCause: 2 * evictedMissesOf(filled) >= evictedMissesOf([...answers.values()]),
+    isMainCause: 2 * evictedMissesOf(filled) >= evictedMissesOf([...responses.values()]),
   };
 }
 

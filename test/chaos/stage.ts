@@ -398,8 +398,8 @@ export class Stage {
     for (const { http, isRunning } of this.cluster.nodes) {
       if (!isRunning) continue;
       const signal = AbortSignal.timeout(1_000);
-      const answer = await fetch(`${http}/v1/rebalance`, { signal }).catch(() => undefined);
-      if (answer?.ok) return (await answer.json()) as Progress;
+      const response = await fetch(`${http}/v1/rebalance`, { signal }).catch(() => undefined);
+      if (response?.ok) return (await response.json()) as Progress;
     }
     return { state: 'idle', slotsTotal: 0, slotsDone: 0 };
   }

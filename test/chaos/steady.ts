@@ -44,8 +44,8 @@ async function lackOf(cluster: Cluster): Promise<string | undefined> {
 
 async function unreadiness(http: string): Promise<string | undefined> {
   try {
-    const answer = await fetch(`${http}/readyz`, { signal: AbortSignal.timeout(PROBE_MS_MAX) });
-    return answer.ok ? undefined : await answer.text();
+    const response = await fetch(`${http}/readyz`, { signal: AbortSignal.timeout(PROBE_MS_MAX) });
+    return response.ok ? undefined : await response.text();
   } catch (error) {
     return String(error);
   }

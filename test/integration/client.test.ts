@@ -110,7 +110,7 @@ describe('three nodes', () => {
     expect(new Set(await Promise.all(reads))).toEqual(new Set([1]));
   });
 
-  async function computeBetweenAnswers(pageBytes: number): Promise<void> {
+  async function computeBetweenResponses(pageBytes: number): Promise<void> {
     const pages = Array.from({ length: 600 }, (_, index) => `page:${index}`);
     await client.setMany(pages.map((key) => [key, 'a'.repeat(pageBytes)] as const));
     const render = async (key: string): Promise<unknown> => {
@@ -122,11 +122,11 @@ describe('three nodes', () => {
   }
 
   it('calls are answered although their process computes beyond their deadlines between the answers', () =>
-    computeBetweenAnswers(400));
+    computeBetweenResponses(400));
 
   // The nodes must send the rest as soon as the sockets have room, so they need a processor that is free.
   it('the same holds for more answers than the sockets can take', { tags: ['slow'] }, () =>
-    computeBetweenAnswers(10_000),
+    computeBetweenResponses(10_000),
   );
 
   it('a new client connects although its process stands still beyond the deadlines', async () => {

@@ -286,11 +286,11 @@ test('a node stops reading from a client that never reads, and serves others', {
 test('a client that does not speak the protocol is told so, and disconnected', { timeout: TIMEOUT_MS }, async () => {
   using folder = scratch();
   await using daemon = await TestDaemon.start(folder.path, '--workers=2');
-  const { socket, answer } = await firstAnswer(
+  const { socket, response } = await firstResponse(
     daemon.address,
     requestFrame({ opcode: Opcode.HELLO, id: 7, extras: Buffer.alloc(12) }),
   );
-  expect(answer).toMatchObject({ id: 7, status: Status.PROTOCOL_ERROR });
+  expect(response).toMatchObject({ id: 7, status: Status.PROTOCOL_ERROR });
   await new Promise((resolve) => socket.once('close', resolve));
 });
 
@@ -299,11 +299,11 @@ test('a client that claims to be a node is refused', { timeout: TIMEOUT_MS }, as
   await using daemon = await TestDaemon.start(folder.path, '--workers=2');
   const value = userHello({ nonce: Buffer.alloc(NONCE_BYTES), user: '9 1' });
   const hello = requestFrame({ opcode: Opcode.HELLO, id: 7, extras: helloExtras(Role.PEER), value });
-  const { answer } = await firstAnswer(daemon.address, hello);
-  expect(answer).toMatchObject({ id: 7, status: Status.REFUSED });
+  const { response } = await firstResponse(daemon.address, hello);
+  expect(response).toMatchObject({ id: 7, status: Status.REFUSED });
 });
 
-async function firstAnswer(address: string, request: Buffer) {
+async function firstResponse(address: string, request: Buffer) {
   const [host = '', port] = address.split(':');
   const socket = connect({ host, port: Number(port) });
   socket.on('error', () => {});
@@ -314,10 +314,10 @@ async function firstAnswer(address: string, request: Buffer) {
     const bytes = frameBytes(received, 0);
     if (bytes !== undefined && received.length >= bytes) break;
   }
-  return { socket, answer: readResponse(received, 0) };
+  return { socket, response: readResponse(received, 0) };
 }
 
 async function greeted(address: string): Promise<Socket> {
   const hello = requestFrame({ opcode: Opcode.HELLO, id: 1, extras: helloExtras(Role.CLIENT) });
-  return (await firstAnswer(address, hello)).socket;
+  return (await firstResponse(address, hello)).socket;
 }

@@ -108,9 +108,9 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
 
   it('shows what happened before it was opened', async () => {
     const later = await browser.newPage();
-    let answers = 0;
+    let responses = 0;
     // A curve needs two samples. The page gets one, and the other is what the node has noted.
-    await later.route('**/v1/cluster', (route) => (answers++ === 0 ? route.continue() : undefined));
+    await later.route('**/v1/cluster', (route) => (responses++ === 0 ? route.continue() : undefined));
     await later.goto(`${daemon.http}/`);
     expect((await valuesAt(later.locator('#throughput'), 1))[1]).toMatch(/^operations[\d.,]+ \/s$/);
     const [noted] = (await (await fetch(`${daemon.http}/v1/history`)).json()) as { agoMs: number; nodes: object }[];
@@ -347,8 +347,8 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     expect(bosses.frames()[1]?.url()).toBe('chrome-error://chromewebdata/');
     stranger.close();
     const headers = { authorization: `Basic ${Buffer.from('boss:b').toString('base64')}` };
-    const answer = await fetch(`${daemon.http}/v1/rebalance`, { headers });
-    expect(await answer.json()).toMatchObject({ isPaused: false });
+    const response = await fetch(`${daemon.http}/v1/rebalance`, { headers });
+    expect(await response.json()).toMatchObject({ isPaused: false });
     for (const path of ['slots', 'load']) expect((await fetch(`${daemon.http}/v1/${path}`)).status).toBe(401);
     const asReader = { authorization: `Basic ${btoa('reader:r')}`, 'x-henge-operator': '1' };
     for (const path of ['load', 'load?dry-run', 'auto/off']) {

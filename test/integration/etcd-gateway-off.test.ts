@@ -55,20 +55,20 @@ test.skipIf(!isEtcdInstalled)('a node names the gateway, and starts once it is o
   await node.ready();
 });
 
-const answer = (status: number, body: string): string =>
+const respond = (status: number, body: string): string =>
   `HTTP/1.1 ${status} X\r\nconnection: close\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
 const NOT_ETCD = /not etcd's JSON gateway.*client URL of etcd/;
 
 test.each([
-  ['a missing page', answer(404, '404 page not found\n'), NOT_ETCD],
-  ['a web site', answer(200, '<html>\n<body>Welcome'), NOT_ETCD],
-  ['another API', answer(200, '{"ok":true}'), NOT_ETCD],
-  ['an error of another API', answer(401, '{"message":"who are you?"}'), NOT_ETCD],
-  ['a redirect', answer(302, ''), NOT_ETCD],
+  ['a missing page', respond(404, '404 page not found\n'), NOT_ETCD],
+  ['a web site', respond(200, '<html>\n<body>Welcome'), NOT_ETCD],
+  ['another API', respond(200, '{"ok":true}'), NOT_ETCD],
+  ['an error of another API', respond(401, '{"message":"who are you?"}'), NOT_ETCD],
+  ['a redirect', respond(302, ''), NOT_ETCD],
   ['another protocol', '-ERR unknown command\r\n', NOT_ETCD],
-  ['an old etcd', answer(404, '{"etcdserver":"3.3.25"}'), /etcd 3.3.25 is too old/],
-  ['a port with TLS', answer(400, 'Client sent an HTTP request to an HTTPS server.'), /Write https:/],
-  ['a proxy whose etcd is down', answer(503, 'no upstream'), /range: HTTP status 503: no upstream$/],
+  ['an old etcd', respond(404, '{"etcdserver":"3.3.25"}'), /etcd 3.3.25 is too old/],
+  ['a port with TLS', respond(400, 'Client sent an HTTP request to an HTTPS server.'), /Write https:/],
+  ['a proxy whose etcd is down', respond(503, 'no upstream'), /range: HTTP status 503: no upstream$/],
 ])('%s is told from etcd', async (_, response, message) => {
   const server = createServer((socket) => socket.on('error', () => {}).once('data', () => socket.end(response)));
   const port = await freePort();

@@ -19,14 +19,14 @@ function forwarding(address: string, target: string, credentials?: Credentials):
   // On a busy machine the nodes may need more than the second that FORWARD waits for.
   return vi.waitFor(async () => {
     const door = await NodeDoor.open(address, credentials);
-    const answer = await door.ask(Opcode.FORWARD, target);
-    if (answer === 'OK') return door;
+    const response = await door.ask(Opcode.FORWARD, target);
+    if (response === 'OK') return door;
     door[Symbol.dispose]();
-    throw new Error(answer);
+    throw new Error(response);
   }, PATIENCE);
 }
 
-const jsonOf = (answer: string) => JSON.parse(answer.replace(/^OK /, ''));
+const jsonOf = (response: string) => JSON.parse(response.replace(/^OK /, ''));
 
 describe('a node of a cluster with users', () => {
   const folder = scratch();
@@ -142,12 +142,12 @@ test('a write is in doubt if its leader is killed, and forwarding resumes when t
   using byKey = await forwarding(entry.address, '');
 
   await leader.freeze();
-  const answers = [named, byKey].flatMap((door) => [door.set(key, 'value', 'one', 0), door.ask(Opcode.GET, key)]);
+  const responses = [named, byKey].flatMap((door) => [door.set(key, 'value', 'one', 0), door.ask(Opcode.GET, key)]);
   // The entry answers this itself, after it has passed on the requests before it.
   for (const door of [named, byKey]) await door.ask(Opcode.TOPOLOGY);
   leader.killAll();
 
-  expect(await Promise.all(answers)).toEqual(['IN_DOUBT', 'NOT_READY', 'IN_DOUBT', 'NOT_READY']);
+  expect(await Promise.all(responses)).toEqual(['IN_DOUBT', 'NOT_READY', 'IN_DOUBT', 'NOT_READY']);
   expect(await named.set(key, 'value', 'one', DEADLINE_MS)).toBe('NOT_READY');
   using late = await NodeDoor.open(entry.address);
   expect(await late.ask(Opcode.FORWARD, 'b')).toMatch(/^NOT_READY cannot forward to b/);

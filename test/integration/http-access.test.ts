@@ -149,10 +149,10 @@ test('a client without a certificate is refused when it resumes a TLS session', 
     const socket = connect({ host: '127.0.0.1', port, ca: readFileSync(authority.file), ...(session && { session }) });
     const sessions = once(socket, 'session');
     socket.write('GET /metrics HTTP/1.1\r\nhost: localhost\r\n\r\n');
-    const [answer] = (await once(socket, 'data')) as [Buffer];
+    const [response] = (await once(socket, 'data')) as [Buffer];
     const [begun] = session ? [session] : ((await sessions) as [Buffer]);
     socket.destroy();
-    return { session: begun, status: answer.toString('latin1', 9, 12) };
+    return { session: begun, status: response.toString('latin1', 9, 12) };
   };
   const first = await statusIn();
   expect(first.status).toBe('403');

@@ -258,7 +258,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
       const { name, path } = fresh(kind, 'failing');
       const before = new Set(await keysOf(leases));
       const release = origin.hold(name + (SUFFIXES[kind] ?? ''));
-      const response = fetch(a.url + path).then((answer) => answer.text());
+      const response = fetch(a.url + path).then((reply) => reply.text());
       await vi.waitFor(() => expect(origin.loads(name + (SUFFIXES[kind] ?? ''))).toBe(1), PATIENCE);
       const taken = (await keysOf(leases)).filter((key) => !before.has(key));
       const versions = () => Promise.all(taken.map(async (key) => (await leases.getEntry(key))?.version));

@@ -27,7 +27,7 @@ const FAR_DEADLINE_MS = 300;
 const isAway = (name: string) => (line: LogLine) => (line.away as readonly string[]).includes(name);
 const isWhole = (line: LogLine) => (line.away as unknown[]).length + (line.returning as unknown[]).length === 0;
 
-const areRefusals = (answers: readonly string[]): boolean => answers.length > 0 && !answers.includes('OK');
+const areRefusals = (responses: readonly string[]): boolean => responses.length > 0 && !responses.includes('OK');
 
 /** Nodes a and b on this side, c on the other one, and a Unix socket to ask c while the network is cut. */
 class Divided implements AsyncDisposable {
@@ -81,8 +81,8 @@ class Divided implements AsyncDisposable {
 
   /** The answers of c to writes of its own slots. */
   async writtenFar(level: 'one' | 'quorum'): Promise<readonly string[]> {
-    const answers = FAR_KEYS.map((key) => this.door.set(key, `by ${level}`, level, FAR_DEADLINE_MS));
-    return [...new Set(await Promise.all(answers))].filter((answer) => answer !== 'MOVED').sort();
+    const responses = FAR_KEYS.map((key) => this.door.set(key, `by ${level}`, level, FAR_DEADLINE_MS));
+    return [...new Set(await Promise.all(responses))].filter((response) => response !== 'MOVED').sort();
   }
 
   /** Mends the network. Resolves when all nodes are `in` again and every key has two equal copies. */

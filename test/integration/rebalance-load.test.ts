@@ -111,19 +111,19 @@ describe('a cluster with one busy node', { timeout: TIMEOUT_MS }, () => {
     for (const words of [['status'], ['top', '--count=1']]) {
       expect((await henge(...words)).stdout).toMatch(/ load .*\na .* 100\.0 %[\s\S]*hottest slots: \d+ on a \(/);
     }
-    const answer = (await (await fetch(`${cluster.node('c').http}/v1/load`)).json()) as { load: LoadShares };
-    expect(answer.load.nodes.map(({ share }) => Math.round(share))).toEqual([1, 0, 0]);
+    const response = (await (await fetch(`${cluster.node('c').http}/v1/load`)).json()) as { load: LoadShares };
+    expect(response.load.nodes.map(({ share }) => Math.round(share))).toEqual([1, 0, 0]);
     expect(await cluster.node('a').metric('henge_load_requests_per_second')).toBeGreaterThan(0);
     expect(await cluster.node('a').metric('henge_load_target_ratio')).toBeCloseTo(1 / 3);
   });
 
   test('swaps nothing in a dry run, or if that is misspelt', async () => {
-    const [plan, answer] = await Promise.all([
+    const [plan, response] = await Promise.all([
       jsonOf<SwapPlan>(henge, 'rebalance', 'load', '--dry-run'),
       post(cluster.node('c'), 'load?dry-run'),
     ]);
     expect(plan).toMatchObject({ verdict: 'swap', before: { peak: expect.closeTo(3, 1) } });
-    expect(await answer.json()).toMatchObject({ verdict: 'swap' });
+    expect(await response.json()).toMatchObject({ verdict: 'swap' });
     expect((await post(cluster.node('c'), 'load?dryRun')).status).toBe(400);
     expect((await post(cluster.node('c'), 'load', {})).status).toBe(403);
     expect((await client.topology()).epoch).toBe(1);

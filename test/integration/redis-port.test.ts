@@ -38,13 +38,13 @@ function open(url: string, options: Pick<RedisOptions, 'tls'> = {}): Redis & Dis
 }
 
 /** Everything that a server sends, until it closes the connection. */
-async function allAnswers(address: string, request: string): Promise<string> {
+async function allResponses(address: string, request: string): Promise<string> {
   const socket = connect(Number(address.split(':')[1]), '127.0.0.1');
-  let answers = '';
-  socket.on('error', () => {}).on('data', (bytes) => (answers += bytes.toString('latin1')));
+  let responses = '';
+  socket.on('error', () => {}).on('data', (bytes) => (responses += bytes.toString('latin1')));
   socket.write(request);
   await new Promise((resolve) => socket.once('close', resolve));
-  return answers;
+  return responses;
 }
 
 const user = (password: string, { roles = ['read', 'write'], prefixes = [''] }: Partial<User> = {}) =>
@@ -111,8 +111,8 @@ describe('with users', () => {
 
   test('HELLO signs in too', async () => {
     const commands = ['HELLO 3 AUTH reader wrong', 'GET absent', 'HELLO 3 AUTH reader reading', 'GET absent', 'QUIT'];
-    const answers = await allAnswers(cluster.node('a').redis, `${commands.join('\r\n')}\r\n`);
-    expect(answers).toMatch(/^-WRONGPASS [^\r]*\r\n-NOAUTH [^\r]*\r\n%\d+\r\n.*\r\n_\r\n\+OK\r\n$/s);
+    const responses = await allResponses(cluster.node('a').redis, `${commands.join('\r\n')}\r\n`);
+    expect(responses).toMatch(/^-WRONGPASS [^\r]*\r\n-NOAUTH [^\r]*\r\n%\d+\r\n.*\r\n_\r\n\+OK\r\n$/s);
   });
 
   test('roles and prefixes hold for the keys of every node', { tags: ['smoke'] }, async () => {
@@ -153,7 +153,7 @@ describe('with users', () => {
   test('a subscriber that signs in as a user without the right to its channels is disconnected', async () => {
     const commands = ['HELLO 3 AUTH app pässword', 'SUBSCRIBE secret', 'AUTH reader reading', 'ECHO kept'];
     const request = `${[...commands, 'AUTH shop shopping', 'ECHO lost'].join('\r\n')}\r\n`;
-    expect(await allAnswers(cluster.node('a').redis, request)).toMatch(/kept\r\n\+OK\r\n$/);
+    expect(await allResponses(cluster.node('a').redis, request)).toMatch(/kept\r\n\+OK\r\n$/);
   });
 
   test('a wrong password leaves a connection the user that it had', async () => {
@@ -205,7 +205,7 @@ test('with certificates the port speaks only TLS, and so does forwarding', async
 
   using unproven = open(redisUrl, { tls: { ca } });
   await expect(unproven.set('key:1', 'unproven')).rejects.toThrow();
-  expect(await allAnswers(address, 'SET key:2 plain\r\n')).toMatch(/^-ERR .*TLS/);
+  expect(await allResponses(address, 'SET key:2 plain\r\n')).toMatch(/^-ERR .*TLS/);
   expect(await redis.mget(KEYS)).toEqual(KEYS);
 });
 
@@ -219,10 +219,10 @@ test('clients of both ports count for --max-connections, and forwarding nodes do
   using second = open(a.redisUrl);
   expect([await first.ping(), await second.ping()]).toEqual(['PONG', 'PONG']);
 
-  expect(await allAnswers(a.redis, 'PING\r\n')).toBe('-ERR max number of clients reached\r\n');
+  expect(await allResponses(a.redis, 'PING\r\n')).toBe('-ERR max number of clients reached\r\n');
   expect(await other.mget(KEYS)).toEqual(KEYS);
   await second.quit();
-  await expect.poll(() => allAnswers(a.redis, 'QUIT\r\n'), PATIENCE).toBe('+OK\r\n');
+  await expect.poll(() => allResponses(a.redis, 'QUIT\r\n'), PATIENCE).toBe('+OK\r\n');
 });
 
 test('the workers of a node share the port, also after their daemon was killed, and count together', async () => {
@@ -311,7 +311,7 @@ test('idle connections are closed only if --idle-timeout is set', async () => {
   using redis = open(usual.node('a').redisUrl);
   expect(await redis.config('GET', 'timeout')).toEqual(['timeout', '0']);
   await using strict = await TestCluster.start('a', '--workers=1', '--idle-timeout=1s', REDIS);
-  expect(await allAnswers(strict.node('a').redis, 'PING\r\n')).toBe('+PONG\r\n');
+  expect(await allResponses(strict.node('a').redis, 'PING\r\n')).toBe('+PONG\r\n');
 });
 
 describe('a port that another process has', () => {

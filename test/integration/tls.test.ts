@@ -89,13 +89,13 @@ test.for(IO)('a client that stops reading for a while gets all answers later, by
     if (missing <= 0) break;
   }
   let received = Buffer.concat(chunks);
-  const answers = [];
+  const responses = [];
   for (let length = frameBytes(received, 0); length !== undefined; length = frameBytes(received, 0)) {
     if (received.length < length) break;
-    answers.push(readResponse(received, 0));
+    responses.push(readResponse(received, 0));
     received = received.subarray(length);
   }
-  expect(answers.slice(1).map(({ id, value }) => values[id - 2]?.equals(value))).toEqual(values.map(() => true));
+  expect(responses.slice(1).map(({ id, value }) => values[id - 2]?.equals(value))).toEqual(values.map(() => true));
 });
 
 test('TLS 1.2 and 1.3 are accepted, and no older version', async () => {

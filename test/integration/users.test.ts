@@ -121,8 +121,8 @@ test('passwords cannot be guessed fast, and other users are not slowed down', as
   await using node = await TestDaemon.start(folder.path, `--users=${file}`, '--workers=1');
   let sentence = '';
   // On a busy machine an attempt may end before it has reached the node.
-  for (let answered = 0; answered < 11; answered += Number(/wrong/.test(sentence))) {
-    await as(node.address, 'app', `guess ${answered}`, { connectDeadlineMs: 100 }).catch((error) => {
+  for (let responses = 0; responses < 11; responses += Number(/wrong/.test(sentence))) {
+    await as(node.address, 'app', `guess ${responses}`, { connectDeadlineMs: 100 }).catch((error) => {
       sentence = error.message;
     });
   }
@@ -159,19 +159,19 @@ test('no request runs before the password is proved, and nobody can find out whi
   await using node = await TestDaemon.start(folder.path, `--users=${file}`, '--workers=1');
   const ask = async (...requests: Buffer[]) => {
     const socket = connect(Number(node.address.split(':')[1]), '127.0.0.1');
-    const answers = [];
+    const responses = [];
     let received = Buffer.alloc(0);
     for (const request of requests) socket.write(request);
     for await (const chunk of socket) {
       received = Buffer.concat([received, chunk as Buffer]);
       for (let length = frameBytes(received, 0); length !== undefined && received.length >= length; ) {
-        answers.push(readResponse(Buffer.from(received), 0));
+        responses.push(readResponse(Buffer.from(received), 0));
         received = received.subarray(length);
         length = frameBytes(received, 0);
       }
-      if (answers.length >= requests.length) break;
+      if (responses.length >= requests.length) break;
     }
-    return answers;
+    return responses;
   };
   const hello = (name: string) => {
     const value = Buffer.concat([Buffer.alloc(32, 7), Buffer.from(name)]);

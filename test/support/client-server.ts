@@ -133,26 +133,26 @@ export class ReferenceServer {
       const out: Buffer[] = [];
       for (let bytes = reader.next(); bytes !== undefined; bytes = reader.next()) {
         const frame = readRequest(bytes, 0);
-        const answer = this.#answer(socket, frame);
-        if (answer === 'reset') {
+        const response = this.#respond(socket, frame);
+        if (response === 'reset') {
           socket.resetAndDestroy();
           return;
         }
-        if (answer !== 'ignore') out.push(answer);
+        if (response !== 'ignore') out.push(response);
       }
       if (out.length > 0) socket.write(Buffer.concat(out));
     });
   }
 
-  #answer(socket: Socket, frame: RequestFrame): Buffer | 'ignore' | 'reset' {
+  #respond(socket: Socket, frame: RequestFrame): Buffer | 'ignore' | 'reset' {
     const target = NOT_FORWARDED.includes(frame.opcode) ? undefined : this.#targets.get(socket);
     if (target !== undefined) return this.#forward(socket, frame, target);
     this.seen.push(frame);
     const interception = this.intercept(frame);
     if (interception === 'ignore' || interception === 'reset' || Buffer.isBuffer(interception)) return interception;
     if (typeof interception === 'object' && 'delayMs' in interception) {
-      const answer = responseFrame({ ...('status' in interception ? interception : this.#run(frame)), id: frame.id });
-      setTimeout(() => socket.write(answer), interception.delayMs);
+      const response = responseFrame({ ...('status' in interception ? interception : this.#run(frame)), id: frame.id });
+      setTimeout(() => socket.write(response), interception.delayMs);
       return 'ignore';
     }
     if (frame.opcode === Opcode.SUBSCRIBE) this.#subscribers.set(socket, true);
@@ -170,8 +170,8 @@ export class ReferenceServer {
   #forward(socket: Socket, frame: RequestFrame, target: ReferenceServer): Buffer | 'ignore' {
     const { id, opcode } = frame;
     if (!target.#server.listening) return responseFrame({ status: Status.NOT_READY, id });
-    const answer = target.#answer(socket, frame);
-    if (answer !== 'reset') return answer;
+    const response = target.#respond(socket, frame);
+    if (response !== 'reset') return response;
     return responseFrame({ status: isWrite(opcode) ? Status.IN_DOUBT : Status.NOT_READY, id });
   }
 

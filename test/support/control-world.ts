@@ -39,7 +39,7 @@ export interface WorldOptions {
   readonly seed: number;
   readonly isFencing?: boolean;
   /** One of fifty answers of the registry is lost after the request was carried out. */
-  readonly losesAnswers?: boolean;
+  readonly losesResponses?: boolean;
 }
 
 export class ControlWorld implements ControlledWorld {
@@ -56,13 +56,13 @@ export class ControlWorld implements ControlledWorld {
   #isRegistryUp = true;
   #lostEpoch = 0;
 
-  constructor({ nodes, seed, isFencing = false, losesAnswers = false }: WorldOptions) {
+  constructor({ nodes, seed, isFencing = false, losesResponses = false }: WorldOptions) {
     this.options = { rf: 2, onPartition: isFencing ? 'fence' : 'serve', ttlMs: TTL_MS, graceMs: GRACE_MS };
     this.random = new Random(seed);
     this.schedule = new Schedule(this.random.fork());
     this.registry = new RegistryModel(this.schedule, this.random.fork());
     Object.assign(this.registry.faults, { delayMs: DELAY_MS, watchDelayMs: DELAY_MS });
-    if (losesAnswers) this.registry.faults.answerLostChance = 1 / 50;
+    if (losesResponses) this.registry.faults.responseLostChance = 1 / 50;
     this.registry.watchAll((key, value) => key === 'topology' && this.#check(value));
     this.write('topology', smallTopology(nodes));
     const { base } = this.topology.current;
@@ -138,7 +138,7 @@ export class ControlWorld implements ControlledWorld {
   }
 
   probe(from: string, { name }: MemberRecord, timeoutMs: number, done: (result: ProbeResult) => void): void {
-    const result = this.#rejected.has(`${from} ${name}`) ? 'refused' : this.node(name).answer();
+    const result = this.#rejected.has(`${from} ${name}`) ? 'refused' : this.node(name).respond();
     this.schedule.after(result === 'silent' ? timeoutMs : DELAY_MS, () => done(result));
   }
 
@@ -250,7 +250,7 @@ export class WorldNode implements Host {
     this.process?.resume();
   }
 
-  answer(): ProbeResult {
+  respond(): ProbeResult {
     if (this.state === 'killed' || this.worker.isDead) return 'refused';
     if (this.state === 'stopped' || this.worker.isPaused) return 'silent';
     return { incarnation: this.incarnation, epoch: this.adopted.at(-1)?.epoch ?? 0, isFenced: this.isFenced };

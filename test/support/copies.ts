@@ -159,15 +159,15 @@ export class Copies {
 
   /** Sends a request to a node. The result returns the answer, or undefined until there is one. */
   ask(number: number, frame: Buffer): () => Reply | undefined {
-    const answers: Buffer[] = [];
+    const responses: Buffer[] = [];
     const worker = this.node(number).workers[0] as CopyWorker;
-    const end: Stream = { other: undefined, receive: (bytes) => answers.push(bytes), end: () => {} };
+    const end: Stream = { other: undefined, receive: (bytes) => responses.push(bytes), end: () => {} };
     worker.accept(end);
     end.other?.receive(requestFrame({ opcode: Opcode.HELLO, id: 1, extras: helloExtras(Role.CLIENT) }));
     end.other?.receive(frame);
     this.run();
     return () => {
-      const bytes = Buffer.concat(answers);
+      const bytes = Buffer.concat(responses);
       const helloBytes = bytes.length < 4 ? 0 : 4 + bytes.readUInt32LE(0);
       if (bytes.length <= helloBytes) return undefined;
       const { status, value } = readResponse(bytes, helloBytes);

@@ -246,11 +246,11 @@ export class CopyWorker {
   #onControl({ opcode, requestId: id, connection, extras, key }: ControlFrame): void {
     const socket = this.#sockets.get(connection);
     const topology = opcode === Opcode.TOPOLOGY ? Buffer.from(JSON.stringify(this.core.topology)) : undefined;
-    const answer = responseFrame({ status: Status.OK, id, ...(topology && { value: topology }) });
+    const response = responseFrame({ status: Status.OK, id, ...(topology && { value: topology }) });
     const isPeer = extras[6] === Role.PEER;
-    if (opcode === Opcode.HELLO && !isPeer) this.native.greet(connection, Role.CLIENT, 0, answer);
-    else if (opcode === Opcode.AUTHENTICATE) this.native.greet(connection, Role.PEER, socket?.peer ?? 0, answer);
-    else this.native.answer(connection, answer);
+    if (opcode === Opcode.HELLO && !isPeer) this.native.greet(connection, Role.CLIENT, 0, response);
+    else if (opcode === Opcode.AUTHENTICATE) this.native.greet(connection, Role.PEER, socket?.peer ?? 0, response);
+    else this.native.respond(connection, response);
     if (opcode === Opcode.HELLO && isPeer && socket !== undefined) socket.peer = Number(key.toString());
   }
 

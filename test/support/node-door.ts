@@ -23,7 +23,7 @@ const nameOf = (status: number): string => Object.entries(Status).find(([, code]
 
 export class NodeDoor implements Disposable {
   readonly #socket: Socket;
-  readonly #waiting = new Map<number, (answer: ResponseFrame) => void>();
+  readonly #waiting = new Map<number, (response: ResponseFrame) => void>();
   #received: Buffer = Buffer.alloc(0);
   #id = 0;
 
@@ -67,8 +67,8 @@ export class NodeDoor implements Disposable {
 
   /** Sends a request with a key and a value in UTF-8. Returns the name of the answer's status, and its text if any. */
   async ask(opcode: number, key = '', value = ''): Promise<string> {
-    const answer = await this.request({ opcode, key: Buffer.from(key), value: Buffer.from(value) });
-    return `${nameOf(answer.status)} ${answer.value}`.trim();
+    const response = await this.request({ opcode, key: Buffer.from(key), value: Buffer.from(value) });
+    return `${nameOf(response.status)} ${response.value}`.trim();
   }
 
   /** A key with this prefix that the node leads. */
@@ -92,10 +92,10 @@ export class NodeDoor implements Disposable {
       const length = frameBytes(this.#received, 0);
       if (length === undefined || this.#received.length < length) return;
       // Copies the frame, because the parts of the answer point into it.
-      const answer = readResponse(Buffer.from(this.#received.subarray(0, length)), 0);
+      const response = readResponse(Buffer.from(this.#received.subarray(0, length)), 0);
       this.#received = this.#received.subarray(length);
-      this.#waiting.get(answer.id)?.(answer);
-      this.#waiting.delete(answer.id);
+      this.#waiting.get(response.id)?.(response);
+      this.#waiting.delete(response.id);
     }
   }
 }

@@ -48,7 +48,7 @@ const call = ({ session }: Request, method: Method) =>
   new Promise<void>((resolve, reject) => session[method]((error) => (error ? reject(error) : resolve())));
 
 /** Answers `/ACTION` or `/ACTION/WORD`. Most actions answer with the user's name. */
-async function answer(request: Request, { pause }: AppOptions): Promise<string> {
+async function respond(request: Request, { pause }: AppOptions): Promise<string> {
   const [, action, word] = request.url.split('/');
   switch (action) {
     case 'login':
@@ -98,7 +98,7 @@ export const expressApp: StartApp = (store, options = {}) => {
   const defaults = { secret: SECRET, cookie, rolling: true, resave: false, saveUninitialized: false };
   app.use((load('express-session') as typeof ExpressSession)({ store: store as never, ...defaults, ...settings }));
   app.use((request, response, next) => {
-    answer(request as unknown as Request, options).then((text) => response.send(text), next);
+    respond(request as unknown as Request, options).then((text) => response.send(text), next);
   });
   app.use(((error, _request, response, _next) => response.status(500).send(error.code)) as Express.ErrorRequestHandler);
   return serveExpress(app);
@@ -117,7 +117,7 @@ export const fastifyApp: StartApp = async (store, options = {}) => {
     Object.assign(request, { session: null });
     return reply.status(500).send(error.code);
   });
-  app.get('/*', (request) => answer(request as unknown as Request, options));
+  app.get('/*', (request) => respond(request as unknown as Request, options));
   return serveFastify(app);
 };
 

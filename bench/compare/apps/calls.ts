@@ -1,6 +1,6 @@
 /** The calls of call-table.ts, one after the other. Each side makes all of them from one process, as an app does. */
 import type { Case } from '../../../src/bench/report/index.js';
-import { answerOf, forkScript } from '../../load/child.js';
+import { forkScript, responseOf } from '../../load/child.js';
 import { type CompareContext, shareOf } from '../part.js';
 import { CALLS, type Call, type CallName } from './call-table.js';
 import type { Order } from './calls-process.js';
@@ -62,10 +62,10 @@ function sidesOf({ sides, waitingSides, nearSides }: Stage, call: Call): readonl
 
 async function start(context: CompareContext, { contender, backend }: Side): Promise<Caller> {
   const child = forkScript(context, 'compare/apps/calls-process', backend, 'load');
-  await answerOf(child);
+  await responseOf(child);
   const ask = <T>(order: Order): Promise<T> => {
     child.send(order);
-    return answerOf<T>(child);
+    return responseOf<T>(child);
   };
   return { contender, ask, run: (loop: Loop) => ask<Run>(loop) };
 }

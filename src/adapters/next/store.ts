@@ -77,13 +77,13 @@ export class Store {
     reading: Reading<T>,
     dueAt?: (value: T) => number,
   ): Promise<{ readonly value: T; readonly isStale: boolean } | undefined> {
-    const answer = await this.#attempt(async ({ entries, keys }) => {
+    const response = await this.#attempt(async ({ entries, keys }) => {
       const found = await this.#readCluster(entries, key, reading);
       const willLoad = dueAt && (found === undefined || found.isStale || dueAt(found.copy.value) <= now());
       if (willLoad) this.stamps.add(await keys.stamp());
       return { found };
     });
-    const found = answer ? answer.found : await this.#outside(() => this.#readLocal(this.#placeOf(key), reading));
+    const found = response ? response.found : await this.#outside(() => this.#readLocal(this.#placeOf(key), reading));
     return found && { value: cloneOf(found.copy.value), isStale: found.isStale };
   }
 

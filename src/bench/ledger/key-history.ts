@@ -104,9 +104,9 @@ export class KeyHistory {
   }
 
   /** Judges the answer of an increment that overlapped no other change, and takes it as the count from now on. */
-  added(answer: State): Judgement {
-    const judgement = this.judge(answer === undefined ? undefined : answer - 1);
-    this.accept(answer);
+  added(response: State): Judgement {
+    const judgement = this.judge(response === undefined ? undefined : response - 1);
+    this.accept(response);
     return judgement;
   }
 

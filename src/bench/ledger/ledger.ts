@@ -32,9 +32,9 @@ export class Ledger {
     const since = history.mark;
     history.maybeApplied(change);
     try {
-      const answer = await send(change.number);
+      const response = await send(change.number);
       history.acknowledged(change);
-      return answer;
+      return response;
     } catch (error) {
       if ((error as { readonly maybeApplied?: boolean }).maybeApplied === false) history.refused(change, since);
       throw error;

@@ -12,11 +12,11 @@ const SAMPLED_KEYS = 200;
 /** A sentence for the user if the run may evict items that are not its own. */
 export function evictionWarning(job: Job, { rf, nodes }: ClusterReport): string | undefined {
   const total = bytesOf(job);
-  const answering = nodes.filter(({ isAnswering }) => isAnswering);
-  if (answering.length === 0)
+  const responding = nodes.filter(({ isAnswering }) => isAnswering);
+  if (responding.length === 0)
     return `The run writes about ${bytes(total)}, and no node tells how much room it has. Other items may be evicted.`;
   const slots = nodes.reduce((sum, node) => sum + node.slots, 0) || 1;
-  for (const node of answering) {
+  for (const node of responding) {
     // A node holds each key once at most.
     const needed = total * Math.min(1, (rf * node.slots) / slots);
     const room = Math.max(0, node.memoryLimit * USABLE - node.bytes);

@@ -17,8 +17,8 @@ export const MEMBER_BYTES = 12;
 /** The size of the sets that every node can read. A node that does not answer may be an old one. */
 export async function membersMaxIn(cluster: Henge): Promise<number> {
   const nodes = (await cluster.topology()).members.filter(({ state }) => state !== 'gone');
-  const answers = await Promise.allSettled(nodes.map(({ name }) => cluster.stats(name)));
-  const mayBeOld = answers.some((one) => one.status === 'rejected' || /^0\.[0-3]\./.test(String(one.value.version)));
+  const responses = await Promise.allSettled(nodes.map(({ name }) => cluster.stats(name)));
+  const mayBeOld = responses.some((one) => one.status === 'rejected' || /^0\.[0-3]\./.test(String(one.value.version)));
   return mayBeOld ? SMALL_MEMBERS_MAX : MEMBERS_MAX;
 }
 

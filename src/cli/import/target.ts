@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HengeError } from '../../client/base/errors.js';
-import { AnswerKind, Draft, ReadFlag } from '../../client/calls/call.js';
+import { Draft, ReadFlag, ResultKind } from '../../client/calls/call.js';
 import { putTtl, putVersion, TTL_AT } from '../../client/calls/extras.js';
 import type { Fleet } from '../../client/routing/fleet.js';
 import {
@@ -68,12 +68,12 @@ export class Target {
   }
 
   read(key: Key): Promise<Held> {
-    return this.#send(this.#begin(Opcode.GET, key, 0)).then(leadersAnswerOf);
+    return this.#send(this.#begin(Opcode.GET, key, 0)).then(leadersResponseOf);
   }
 
   /** Like `read`. A missing key gets a tombstone if it has none, and its version is a condition for `write`. */
   lease(key: Key): Promise<Held> {
-    return this.#send(this.#begin(Opcode.GET, key, RequestFlag.LEASE)).then(leadersAnswerOf);
+    return this.#send(this.#begin(Opcode.GET, key, RequestFlag.LEASE)).then(leadersResponseOf);
   }
 
   async giveBack(key: Key): Promise<void> {
@@ -121,7 +121,7 @@ export class Target {
     draft.opcode = opcode;
     draft.key = key;
     draft.flags = flags | RequestFlag.WANT_META;
-    draft.answer = AnswerKind.OUTCOME;
+    draft.resultKind = ResultKind.OUTCOME;
     draft.deadlineMs = this.deadlineMs;
     draft.extrasBytes = 0;
     draft.encoding = opcode === Opcode.GET ? Purpose.OWN : 0;
@@ -153,7 +153,7 @@ function heldOf({ status, extras, encoding, value }: ResponseFrame): Held {
   return { isPresent: status === Status.OK, version, ttlMs: ttlMs || Number.POSITIVE_INFINITY, encoding, bytes: value };
 }
 
-function leadersAnswerOf(frame: ResponseFrame): Held {
+function leadersResponseOf(frame: ResponseFrame): Held {
   if ((frame.hints & Hint.DEGRADED) !== 0) throw new HengeError('NOT_READY', 'the leader of a key does not answer');
   return heldOf(frame);
 }

@@ -63,14 +63,14 @@ export class Poller {
     this.#sources.set(node, Object.assign(source, { isPolling: true, askedAtMs: performance.now() }));
     try {
       const question = { kind: 'monitor', prefixes: [this.prefix], positions };
-      const answer = (await this.cluster.operate(node, question, this.deadlineMs)) as MonitoredRequests<string>;
+      const response = (await this.cluster.operate(node, question, this.deadlineMs)) as MonitoredRequests<string>;
       const now = { node, atMs: Date.now() };
-      for (const line of answer.lines) this.#events.push({ kind: 'request', ...shownRequest(node, line) });
-      if (answer.dropped > 0) this.#events.push({ kind: 'dropped', ...now, count: answer.dropped });
+      for (const line of response.lines) this.#events.push({ kind: 'request', ...shownRequest(node, line) });
+      if (response.dropped > 0) this.#events.push({ kind: 'dropped', ...now, count: response.dropped });
       if (positions === undefined) this.#events.push({ kind: 'watching', ...now });
       else if (performance.now() - beforeMs >= LAPSE_MS)
         this.#events.push({ kind: 'gap', ...now, why: 'the monitor fell behind, and lines were dropped' });
-      Object.assign(source, { isPolling: false, positions: answer.positions, error: undefined });
+      Object.assign(source, { isPolling: false, positions: response.positions, error: undefined });
     } catch (error) {
       const { why } = silenceOf(error as Error);
       if (source.error === undefined) this.#events.push({ kind: 'gap', node, atMs: Date.now(), why });

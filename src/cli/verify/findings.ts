@@ -56,8 +56,8 @@ export class Findings {
   }
 
   /** A call that fails is one fault, not two, however long it took. */
-  waited(ms: number, isAnswered: boolean): void {
+  waited(ms: number, hasResponse: boolean): void {
     this.waits.record(ms);
-    if (isAnswered && ms > this.slowMs) this.counts.slow++;
+    if (hasResponse && ms > this.slowMs) this.counts.slow++;
   }
 }

@@ -65,14 +65,14 @@ export async function runVerification(parts: Parts): Promise<RunFacts> {
     unlessHung(Promise.all(writers.map(work)), findings, options.deadline + SILENCE_MS_MAX);
   try {
     show?.('writing all keys', watch);
-    let isAnswered = await all((each) => each.fill(() => pace.turn()));
+    let isResponsive = await all((each) => each.fill(() => pace.turn()));
     show?.('', watch);
     const end = setTimeout(() => abort.abort(), Math.min(options.duration ?? TIMER_MS_MAX, TIMER_MS_MAX));
-    isAnswered &&= await all((each) => each.run(() => pace.turn()));
+    isResponsive &&= await all((each) => each.run(() => pace.turn()));
     clearTimeout(end);
     show?.('reading all keys', watch);
-    isAnswered &&= await all((each) => each.check(() => finalPace.turn()));
-    if (!isAnswered) findings.unread = options.keys;
+    isResponsive &&= await all((each) => each.check(() => finalPace.turn()));
+    if (!isResponsive) findings.unread = options.keys;
     findings.waits.roll(watch.hasChanged());
     return {
       ...options,
@@ -108,9 +108,9 @@ async function unlessHung(work: Promise<unknown>, findings: Findings, patienceMs
     }, WINDOW_MS);
   });
   try {
-    const isAnswered = await Promise.race([work.then(() => true), hang]);
-    if (!isAnswered) findings.failed('HUNG');
-    return isAnswered;
+    const isResponsive = await Promise.race([work.then(() => true), hang]);
+    if (!isResponsive) findings.failed('HUNG');
+    return isResponsive;
   } finally {
     clearInterval(watchdog);
   }

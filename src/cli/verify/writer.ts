@@ -43,7 +43,7 @@ export type Turn = () => Promise<boolean>;
 const LOOKS = 5;
 const LOOK_GAP_MS = 100;
 /** Reads without an answer before the last value seen decides. */
-const LOOKS_UNANSWERED_MAX = 50;
+const FAILED_LOOKS_MAX = 50;
 
 /** Unanswered keys in a row after which the final check ends: the cluster is gone, and each key costs a deadline. */
 const UNREAD_IN_ROW_MAX = 10;
@@ -185,12 +185,12 @@ export class Writer {
     let judgement = key.history.judge(found);
     if (judgement === 'right') return true;
     const first = found;
-    let [looks, unanswered] = [0, 0];
-    while (looks < LOOKS && unanswered < LOOKS_UNANSWERED_MAX) {
+    let [looks, failedLooks] = [0, 0];
+    while (looks < LOOKS && failedLooks < FAILED_LOOKS_MAX) {
       await this.world.sleep(LOOK_GAP_MS);
       const again = await this.#call('read', () => this.clients.reader.getEntry(key.name));
       if (again.kind === 'failed') {
-        unanswered++;
+        failedLooks++;
         continue;
       }
       looks++;

@@ -18,8 +18,8 @@ import {
 import type { Key } from '../base/key.js';
 import { type Destination, requestError } from './request-error.js';
 
-/** The result that the caller gets from an answer (answer.ts). */
-export const AnswerKind = {
+/** The result that the caller gets from an answer (response.ts). */
+export const ResultKind = {
   VALUE: 0,
   ENTRY: 1,
   /** A value with the time until which it is fresh; a Lease if the key is missing. */
@@ -53,7 +53,7 @@ export const AnswerKind = {
   /** The version of a LOCK; the status EXISTS or QUEUED if it was refused. */
   LOCKED: 19,
 } as const;
-export type AnswerKind = (typeof AnswerKind)[keyof typeof AnswerKind];
+export type ResultKind = (typeof ResultKind)[keyof typeof ResultKind];
 
 const EXTRAS_BYTES_MAX = 64;
 const FLAGS_AT = 5;
@@ -79,7 +79,7 @@ export interface Found {
 export interface Reading {
   readonly key: Key;
   readonly flags: number;
-  readonly answer: AnswerKind;
+  readonly resultKind: ResultKind;
   /** Default: OWN, which counts as neither hit nor miss. */
   readonly purpose?: number;
   /** Milliseconds on the client's clock. */
@@ -89,7 +89,7 @@ export interface Reading {
 /** Makes the result of a read whose value cannot be decoded in the read buffer (reading/opener.ts). */
 export interface Decoder {
   /** Whether such a value takes further requests, or runs the caller's code. */
-  opens(encoding: number, answer: AnswerKind): boolean;
+  opens(encoding: number, resultKind: ResultKind): boolean;
   open(found: Found, reading: Reading): unknown;
 }
 
@@ -105,7 +105,7 @@ export class Bulk {
   /** When the deadlines of its requests last began anew. */
   progressAt = Number.NEGATIVE_INFINITY;
   /** Requests that were answered, and their bytes in both directions. */
-  answered = 0;
+  responses = 0;
   bytes = 0;
   /** The queue's state for each node. */
   flows: readonly object[] = [];
@@ -146,7 +146,7 @@ export interface CallTracker {
 export class Draft {
   opcode = 0;
   flags = 0;
-  answer: AnswerKind = AnswerKind.DONE;
+  resultKind: ResultKind = ResultKind.DONE;
   deadlineMs = 0;
   key: Key = '';
   extrasBytes = 0;
@@ -175,7 +175,7 @@ export function copyOfDraft(draft: Draft): Draft {
   const copy = new Draft();
   copy.opcode = draft.opcode;
   copy.flags = draft.flags;
-  copy.answer = draft.answer;
+  copy.resultKind = draft.resultKind;
   copy.deadlineMs = draft.deadlineMs;
   copy.extrasBytes = draft.extrasBytes;
   copy.encoding = draft.encoding;
@@ -195,7 +195,7 @@ export function copyOfDraft(draft: Draft): Draft {
 export function rawDraft(opcode: number, deadlineMs: number, value?: Buffer): Draft {
   const draft = new Draft();
   draft.opcode = opcode;
-  draft.answer = AnswerKind.RAW;
+  draft.resultKind = ResultKind.RAW;
   draft.deadlineMs = deadlineMs;
   draft.value = value;
   return draft;
@@ -277,7 +277,7 @@ export class Call {
   private unreported = 0;
   declare marks: number;
   declare tracker: CallTracker | undefined;
-  declare readonly answer: AnswerKind;
+  declare readonly resultKind: ResultKind;
   declare readonly opcode: number;
   declare readonly decoder: Decoder | undefined;
   declare readonly sequel: Sequel | undefined;
@@ -288,7 +288,7 @@ export class Call {
   declare private reject: Reject;
 
   constructor(
-    request: Pick<Draft, 'answer' | 'opcode' | 'decoder' | 'marks'> & Partial<Pick<Draft, 'sequel' | 'tracker'>>,
+    request: Pick<Draft, 'resultKind' | 'opcode' | 'decoder' | 'marks'> & Partial<Pick<Draft, 'sequel' | 'tracker'>>,
     deadlineAt: number,
     chunk: Chunk,
     resolve: Resolve,
@@ -298,7 +298,7 @@ export class Call {
     this.chunk = chunk;
     this.resolve = resolve;
     this.reject = reject;
-    this.answer = request.answer;
+    this.resultKind = request.resultKind;
     this.opcode = request.opcode;
     this.decoder = request.decoder;
     this.sequel = request.sequel;
@@ -338,7 +338,7 @@ export class Call {
   }
 
   /** Whether the response is to the call's first request, on this pipeline. */
-  wasAnsweredBy(pipeline: Carrier | undefined): boolean {
+  wasServedBy(pipeline: Carrier | undefined): boolean {
     return this.pipeline === pipeline && this.attempts === 0 && !this.is(Mark.HAS_PARTS);
   }
 
@@ -430,7 +430,7 @@ export class Call {
 
   /** The call is a part of a read that asks several copies. If the part fails, the read goes on without it. */
   get isPart(): boolean {
-    return this.answer === AnswerKind.PART;
+    return this.resultKind === ResultKind.PART;
   }
 
   /**
@@ -452,7 +452,7 @@ export class Call {
   }
 
   /** A node answers this request without waiting for another node, so its latency is the node's own. */
-  get isAnsweredAtOnce(): boolean {
+  get isServedAtOnce(): boolean {
     const { opcode } = this;
     if (opcode === Opcode.GET) return this.level !== ReadFlag.QUORUM;
     return isWrite(opcode) ? this.level === 0 : opcode === Opcode.NOOP;
@@ -460,16 +460,16 @@ export class Call {
 
   /** A read that gets a Lease if the key is missing. Only the leader can give leases. */
   get wantsLease(): boolean {
-    const isValueToo = this.answer !== AnswerKind.LEASE && !this.isPart && this.opcode === Opcode.GET;
+    const isValueToo = this.resultKind !== ResultKind.LEASE && !this.isPart && this.opcode === Opcode.GET;
     const { flags } = this;
     return isValueToo && (flags & (RequestFlag.LEASE | RequestFlag.LEVEL_MASK)) === RequestFlag.LEASE;
   }
 
   /** Makes a part of this read for one copy, with the given level and a frame of its own. */
-  partFor(level: number, answered: (answer: ResponseFrame) => void, failed: Reject, isCounted = false): Call {
+  partFor(level: number, onResponse: (response: ResponseFrame) => void, failed: Reject, isCounted = false): Call {
     this.marks |= Mark.HAS_PARTS;
-    const resolve = answered as Resolve;
-    const request = { answer: AnswerKind.PART, opcode: this.opcode, decoder: undefined, marks: 0 };
+    const resolve = onResponse as Resolve;
+    const request = { resultKind: ResultKind.PART, opcode: this.opcode, decoder: undefined, marks: 0 };
     const part = new Call(request, this.deadlineAt, this.chunk, resolve, failed);
     part.start = this.start;
     part.bytes = this.bytes;

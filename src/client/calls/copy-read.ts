@@ -3,7 +3,7 @@
  * acknowledged, and takes the newest version (docs/internals/replication.md, rule 24). If a copy cannot answer, the
  * next one is asked. Pure: the caller sends the requests, and reports each answer or failure.
  *
- *   next() ──▶ ask ──▶ answered() or failed() ──▶ next() … ──▶ state: done (see `newest`), or short of copies
+ *   next() ──▶ ask ──▶ onResponse() or failed() ──▶ next() … ──▶ state: done (see `newest`), or short of copies
  *
  * While the list of members changes, a write may have been acknowledged by a quorum of the old list or of the new one.
  * Then there are two quotas, and one answer may count for both.
@@ -21,27 +21,27 @@ export interface Quota<Copy> {
 }
 
 /** One copy's answer. For a missing key, the version is that of its deletion, or empty. */
-export interface CopyAnswer<A> {
+export interface CopyResponse<A> {
   /** The version as text: a greater one is newer (version.ts). */
   readonly version: string;
   readonly isMiss: boolean;
   /** The copy is not in sync. */
   readonly isLacking: boolean;
-  readonly answer: A;
+  readonly response: A;
 }
 
 type Stage = 'asked' | 'whole' | 'lacking' | 'failed';
 
 export class CopyRead<Copy, A> {
   readonly #stages = new Map<Copy, Stage>();
-  #newest: CopyAnswer<A> | undefined;
+  #newest: CopyResponse<A> | undefined;
 
   constructor(private readonly quotas: readonly Quota<Copy>[]) {}
 
   /** A copy to ask now; call it again until it gives none. */
   next(): Copy | undefined {
     for (const quota of this.quotas) {
-      if (this.#count(quota, 'asked') + this.#answers(quota) >= quota.needed) continue;
+      if (this.#count(quota, 'asked') + this.#countResponses(quota) >= quota.needed) continue;
       const copy = quota.copies.find((one) => !this.#stages.has(one));
       if (copy === undefined) continue;
       this.#stages.set(copy, 'asked');
@@ -50,9 +50,9 @@ export class CopyRead<Copy, A> {
     return undefined;
   }
 
-  answered(copy: Copy, answer: CopyAnswer<A>): void {
-    this.#stages.set(copy, answer.isLacking ? 'lacking' : 'whole');
-    if (isNewer(answer, this.#newest)) this.#newest = answer;
+  onResponse(copy: Copy, response: CopyResponse<A>): void {
+    this.#stages.set(copy, response.isLacking ? 'lacking' : 'whole');
+    if (isNewer(response, this.#newest)) this.#newest = response;
   }
 
   failed(copy: Copy): void {
@@ -60,19 +60,19 @@ export class CopyRead<Copy, A> {
   }
 
   get state(): 'waiting' | 'done' | 'short' {
-    if (this.quotas.every((quota) => this.#answers(quota) >= quota.needed)) return 'done';
+    if (this.quotas.every((quota) => this.#countResponses(quota) >= quota.needed)) return 'done';
     const isShort = (quota: Quota<Copy>): boolean => {
       const unasked = quota.copies.filter((copy) => !this.#stages.has(copy)).length;
-      return this.#answers(quota) + this.#count(quota, 'asked') + unasked < quota.needed;
+      return this.#countResponses(quota) + this.#count(quota, 'asked') + unasked < quota.needed;
     };
     return this.quotas.some(isShort) ? 'short' : 'waiting';
   }
 
   get newest(): A | undefined {
-    return this.#newest?.answer;
+    return this.#newest?.response;
   }
 
-  #answers(quota: Quota<Copy>): number {
+  #countResponses(quota: Quota<Copy>): number {
     return this.#count(quota, 'whole') + (quota.mayLack ? this.#count(quota, 'lacking') : 0);
   }
 
@@ -82,7 +82,7 @@ export class CopyRead<Copy, A> {
 }
 
 /** With equal versions a value is preferred to a miss: the copy without the item may have evicted it. */
-function isNewer<A>(answer: CopyAnswer<A>, than: CopyAnswer<A> | undefined): boolean {
-  if (than === undefined || answer.version > than.version) return true;
-  return answer.version === than.version && than.isMiss && !answer.isMiss;
+function isNewer<A>(response: CopyResponse<A>, than: CopyResponse<A> | undefined): boolean {
+  if (than === undefined || response.version > than.version) return true;
+  return response.version === than.version && than.isMiss && !response.isMiss;
 }

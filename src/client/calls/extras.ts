@@ -5,7 +5,7 @@ import { shown } from '../base/arguments.js';
 import { deprecate } from '../base/deprecation.js';
 import { wrongArgument } from '../base/errors.js';
 import { parseTtl } from '../base/times.js';
-import { AnswerKind, type Draft } from './call.js';
+import { type Draft, ResultKind } from './call.js';
 import { type CreateOptions, type IncrementOptions, parseProtect, parseVersion, type StoreOptions } from './options.js';
 
 /** Offset of the time to live in the extras of SET, TOUCH and APPEND. */
@@ -103,6 +103,6 @@ export function putSetOptions(draft: Draft, options: StoreOptions, ttlMsDefault:
   if (isCompared) putVersion(draft, options.ifVersion);
   if (ifAbsent || isCompared) {
     draft.flags |= RequestFlag.WANT_META;
-    draft.answer = AnswerKind.STORED;
+    draft.resultKind = ResultKind.STORED;
   }
 }

@@ -64,7 +64,7 @@ export class SharedReads {
     for (let entry = this.#heads[bucketOf(hash)] as number; entry !== 0; entry = this.#next[entry] as number) {
       if (this.#hashes[entry] !== hash) continue;
       const call = this.#calls[entry] as Call;
-      if (!call.isUnsent || call.answer !== draft.answer || !call.equalsRead(chunk, chunk.end)) continue;
+      if (!call.isUnsent || call.resultKind !== draft.resultKind || !call.equalsRead(chunk, chunk.end)) continue;
       const isPaced = call.observer?.wasPaced === true;
       if ((isPaced && !call.observer?.isPacedLike(draft)) || (call.sharers?.length ?? 0) >= SHARERS_MAX) continue;
       this.#last = entry;

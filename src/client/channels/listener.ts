@@ -98,7 +98,7 @@ export class Listener {
   }
 
   #found(line: Line): void {
-    const to: Registration = new Registration(line, (topic, answer) => this.#answered(to, topic, answer));
+    const to: Registration = new Registration(line, (topic, response) => this.#onResponse(to, topic, response));
     line.owner = {
       take: (id, bytes, view, at, end) => {
         if (id !== 0) return to.take(readResponse(bytes, at));
@@ -115,15 +115,15 @@ export class Listener {
     else this.#move = { to, unconfirmed: new Set(all), held: [], heldBytes: 0, isWhole: true };
   }
 
-  #answered(from: Registration, topic: Topic, answer: ResponseFrame): void {
-    const { status } = answer;
+  #onResponse(from: Registration, topic: Topic, response: ResponseFrame): void {
+    const { status } = response;
     const move = from === this.#current ? undefined : this.#move;
     const isElsewhereBetter = status === Status.NOT_READY || (status === Status.BUSY && move !== undefined);
     if (isElsewhereBetter) from.line.fail('takes no subscriptions');
-    else if (status !== Status.OK) this.topics.end(topic, refusalOf(answer));
+    else if (status !== Status.OK) this.topics.end(topic, refusalOf(response));
     else if (move === undefined) this.topics.stand(topic);
     else {
-      move.isWhole &&= !isInDoubt(answer);
+      move.isWhole &&= !isInDoubt(response);
       this.#tickOff(topic);
     }
   }

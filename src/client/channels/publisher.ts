@@ -14,7 +14,7 @@ import { Deadlines, SILENT_MS_MIN } from '../base/deadlines.js';
 import { closedError, HengeError } from '../base/errors.js';
 import { Fifo } from '../base/fifo.js';
 import { performance, turns } from '../base/timers.js';
-import { fullError, unreachableError, unsentError } from '../calls/answer.js';
+import { fullError, unreachableError, unsentError } from '../calls/response.js';
 import type { Encoded } from '../codec/codec.js';
 import { type Cluster, Dialer } from './dialer.js';
 import { ID_AT, type Line, STATUS_AT } from './line.js';

@@ -7,9 +7,9 @@ import type { Line } from './line.js';
 import type { Topic } from './topics.js';
 
 /** A node refuses a connection's LISTEN while 1,024 are unanswered. A barrier needs room too. */
-const UNANSWERED_MAX = 1_000;
+const OUTSTANDING_MAX = 1_000;
 
-type Answered = (answer: ResponseFrame) => void;
+type ResponseHandler = (response: ResponseFrame) => void;
 
 export const isInDoubt = ({ status, hints }: ResponseFrame): boolean =>
   status !== Status.OK || (hints & Hint.DEGRADED) !== 0;
@@ -20,13 +20,13 @@ export class Registration {
   readonly #asked = new Set<Topic>();
   /** Topics that may have begun or ended since the node last heard of them. */
   readonly #changed = new Fifo<Topic>();
-  readonly #unanswered = new Map<number, Answered>();
+  readonly #outstanding = new Map<number, ResponseHandler>();
   #isFlushDue = false;
 
-  /** `answered` gets the answer to the LISTEN of each topic that has not ended. */
+  /** `onResponse` gets the answer to the LISTEN of each topic that has not ended. */
   constructor(
     readonly line: Line,
-    private readonly answered: (topic: Topic, answer: ResponseFrame) => void,
+    private readonly onResponse: (topic: Topic, response: ResponseFrame) => void,
   ) {}
 
   /** The topic has begun or ended. */
@@ -40,16 +40,16 @@ export class Registration {
   barrier(passed: (isWhole: boolean) => void): void {
     const [topic] = this.confirmed;
     if (topic === undefined) passed(true);
-    else this.line.write([this.#request(Opcode.LISTEN, topic, (answer) => passed(!isInDoubt(answer)))]);
+    else this.line.write([this.#request(Opcode.LISTEN, topic, (response) => passed(!isInDoubt(response)))]);
   }
 
   /** False: nothing was asked with this id. */
-  take(answer: ResponseFrame): boolean {
-    const answered = this.#unanswered.get(answer.id);
-    this.#unanswered.delete(answer.id);
-    answered?.(answer);
+  take(response: ResponseFrame): boolean {
+    const onResponse = this.#outstanding.get(response.id);
+    this.#outstanding.delete(response.id);
+    onResponse?.(response);
     if (this.#changed.length > 0) this.#flushSoon();
-    return answered !== undefined;
+    return onResponse !== undefined;
   }
 
   #flushSoon(): void {
@@ -61,28 +61,28 @@ export class Registration {
   #flush(): void {
     this.#isFlushDue = false;
     const frames: Buffer[] = [];
-    while (this.#unanswered.size < UNANSWERED_MAX) {
+    while (this.#outstanding.size < OUTSTANDING_MAX) {
       const topic = this.#changed.shift();
       if (topic === undefined) break;
       if (topic.inboxes.size === 0) {
         if (this.#asked.delete(topic)) frames.push(this.#request(Opcode.UNLISTEN, topic, () => undefined));
       } else if (!this.#asked.has(topic)) {
         this.#asked.add(topic);
-        frames.push(this.#request(Opcode.LISTEN, topic, (answer) => this.#heard(topic, answer)));
+        frames.push(this.#request(Opcode.LISTEN, topic, (response) => this.#heard(topic, response)));
       }
     }
     this.line.write(frames);
   }
 
-  #heard(topic: Topic, answer: ResponseFrame): void {
+  #heard(topic: Topic, response: ResponseFrame): void {
     if (topic.inboxes.size === 0) return;
-    if (answer.status === Status.OK) this.confirmed.add(topic);
-    this.answered(topic, answer);
+    if (response.status === Status.OK) this.confirmed.add(topic);
+    this.onResponse(topic, response);
   }
 
-  #request(opcode: number, { kind, name }: Topic, answered: Answered): Buffer {
+  #request(opcode: number, { kind, name }: Topic, onResponse: ResponseHandler): Buffer {
     const id = this.line.nextId();
-    this.#unanswered.set(id, answered);
+    this.#outstanding.set(id, onResponse);
     return requestFrame({ opcode, id, extras: Buffer.of(kind), key: Buffer.from(name, 'latin1') });
   }
 }

@@ -31,7 +31,7 @@ export interface ConnectionEvents {
 }
 
 /** Longest answer to the hello. Later frames may be as long as that answer says. */
-const HELLO_ANSWER_BYTES_MAX = 4_096;
+const HELLO_RESPONSE_BYTES_MAX = 4_096;
 /** Time for each round trip of the handshake. A node that needs longer counts as unreachable. */
 const GREETING_MS_MAX = 2_000;
 /** After this long without traffic, the kernel checks whether the peer still exists. */
@@ -43,7 +43,7 @@ const NO_BYTES = Buffer.alloc(0);
 
 export class Connection implements FrameSink {
   readonly #socket: Socket;
-  readonly #reader = new FrameReader(this, HELLO_ANSWER_BYTES_MAX);
+  readonly #reader = new FrameReader(this, HELLO_RESPONSE_BYTES_MAX);
   #greetingTimer: NodeJS.Timeout | undefined;
   readonly #onWritten: (error?: Error | null) => void;
   readonly #introduction: Generator<Buffer, Welcome | undefined, ResponseFrame>;
@@ -142,22 +142,22 @@ export class Connection implements FrameSink {
 
   /** Handles the answers of the handshake. Later frames go to the sink that `greeted` returns. */
   takeFrame(bytes: Buffer, _view: DataView, at: number): boolean {
-    const answer = readResponse(bytes, at);
-    if (answer.id !== HELLO_ID) return false;
-    if (answer.status !== Status.OK && !FOR_TARGET.includes(this.#asked)) {
-      const sentence = answer.value.toString() || `status ${answer.status}`;
-      const code = answer.status === Status.BUSY ? 'BUSY' : 'PROTOCOL';
+    const response = readResponse(bytes, at);
+    if (response.id !== HELLO_ID) return false;
+    if (response.status !== Status.OK && !FOR_TARGET.includes(this.#asked)) {
+      const sentence = response.value.toString() || `status ${response.status}`;
+      const code = response.status === Status.BUSY ? 'BUSY' : 'PROTOCOL';
       this.isRefused = true;
       this.close(`${this.address} refused the hello: ${sentence}`, code);
       return true;
     }
     this.roundTripsMs.push(this.stepMs);
-    this.#introduce(answer);
+    this.#introduce(response);
     return true;
   }
 
-  #introduce(...answer: [] | [ResponseFrame]): void {
-    const { value, done } = this.#introduction.next(...answer);
+  #introduce(...response: [] | [ResponseFrame]): void {
+    const { value, done } = this.#introduction.next(...response);
     if (!done) {
       this.#asked = value.readUInt8(OPCODE_AT);
       this.#beginStep();

@@ -7,7 +7,7 @@ import {
   clientProof,
   Feature,
   freshNonce,
-  type HelloAnswer,
+  type HelloResponse,
   helloExtras,
   isServerProof,
   negotiate,
@@ -16,7 +16,7 @@ import {
   type ResponseFrame,
   Role,
   readChallengeFeatures,
-  readHelloAnswer,
+  readHelloResponse,
   readUserChallenge,
   requestFrame,
   saltedPassword,
@@ -42,7 +42,7 @@ export interface Introduction {
   readonly binding: () => Binding;
 }
 
-export interface Welcome extends HelloAnswer {
+export interface Welcome extends HelloResponse {
   readonly nodeName: string;
 }
 
@@ -55,33 +55,33 @@ export function* introduce(self: Introduction): Generator<Buffer, Welcome | stri
   const hello = credentials?.hello();
   const [extras, key] = [helloExtras(role), Buffer.from(name)];
   const value = hello === undefined ? Buffer.alloc(0) : userHello(hello);
-  let answer = yield requestFrame({ opcode: Opcode.HELLO, id: HELLO_ID, extras, key, value });
-  const challenge = readUserChallenge(answer.extras);
+  let response = yield requestFrame({ opcode: Opcode.HELLO, id: HELLO_ID, extras, key, value });
+  const challenge = readUserChallenge(response.extras);
   let proofBytes = 0;
   if (challenge !== undefined && credentials !== undefined && hello !== undefined) {
     const bound = binding();
     if (bound.kind === 'missing') return NO_BINDING;
     const byCertificate = bound.kind === 'certificate';
-    if (byCertificate && (readChallengeFeatures(answer.value) & Feature.CERTIFICATE_BINDING) === 0) return OLD_NODE;
+    if (byCertificate && (readChallengeFeatures(response.value) & Feature.CERTIFICATE_BINDING) === 0) return OLD_NODE;
     const conversation = { hello, challenge, binding: bound.bytes };
     const salted = credentials.saltedBy(challenge);
     const value = clientProof(salted, conversation);
     const marked = byCertificate ? Buffer.concat([value, Buffer.of(CERTIFICATE_BINDING)]) : value;
-    answer = yield requestFrame({ opcode: Opcode.AUTHENTICATE, id: HELLO_ID, value: marked });
+    response = yield requestFrame({ opcode: Opcode.AUTHENTICATE, id: HELLO_ID, value: marked });
     proofBytes = PROOF_BYTES;
     // Only a node that really knows this user can prove it, and no impostor.
-    if (!isServerProof(answer.value.subarray(0, proofBytes), salted, conversation)) {
+    if (!isServerProof(response.value.subarray(0, proofBytes), salted, conversation)) {
       return 'it claims to know the password, but cannot prove it';
     }
   } else if (challenge !== undefined || role !== Role.CLIENT) {
     return 'its answer to the hello is not the expected one';
   }
-  const welcome = readHelloAnswer(answer.extras);
+  const welcome = readHelloResponse(response.extras);
   if (welcome === undefined) return 'its answer to the hello is not the expected one';
   const { version, features } = welcome;
   const agreement = negotiate({ versionMax: version, versionMin: version, features });
   if (agreement === undefined) return `it chose version ${version} of the protocol, which was not offered`;
-  return { ...welcome, ...agreement, nodeName: answer.value.toString('utf8', proofBytes) };
+  return { ...welcome, ...agreement, nodeName: response.value.toString('utf8', proofBytes) };
 }
 
 export class Credentials {

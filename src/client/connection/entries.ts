@@ -17,7 +17,7 @@ export class Entries {
   /** Some member has answered at the address that it advertises, so this client is not shut out from all of them. */
   isInside = false;
   /** Seeds at which the latest attempt met a node of the cluster. */
-  readonly #answering = new Set<string>();
+  readonly #responding = new Set<string>();
   readonly #firstNames = new Map<string, string>();
   readonly #shared = new Set<string>();
 
@@ -30,13 +30,13 @@ export class Entries {
   met(address: string, { nodeName, features }: Welcome): void {
     this.isOffered ||= (features & Feature.FORWARD) !== 0;
     if (!this.seeds.includes(address)) return;
-    this.#answering.add(address);
+    this.#responding.add(address);
     if (!this.#firstNames.has(address)) this.#firstNames.set(address, nodeName);
     if (this.#firstNames.get(address) !== nodeName) this.#shared.add(address);
   }
 
   missed(address: string): void {
-    this.#answering.delete(address);
+    this.#responding.delete(address);
   }
 
   /** Whether the seed has led to several nodes, like a load balancer. */
@@ -52,7 +52,7 @@ export class Entries {
     if (this.seeds.every((seed) => tried.has(seed))) tried.clear();
     const costOf = (seed: string): number =>
       (tried.has(seed) ? TRIED_COST : 0) +
-      (this.#answering.has(seed) ? 0 : SILENT_COST) +
+      (this.#responding.has(seed) ? 0 : SILENT_COST) +
       (seed === shunned ? SHUNNED_COST : 0) +
       this.random();
     const costs = this.seeds.map(costOf);

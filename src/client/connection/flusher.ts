@@ -96,12 +96,12 @@ export class Flusher {
     if (this.#due.length === 0) return;
     const nowMs = this.deadlines.now();
     const holdMs = (this.#dueAt ?? nowMs) + HOLD_MS_MAX - nowMs;
-    if (!this.#isPartlyAnswered()) this.#flushUnlessAsleep(nowMs);
+    if (!this.#hasSomeResponses()) this.#flushUnlessAsleep(nowMs);
     else if (holdMs > 0) this.#hold ??= setTimeout(this.#endHold, holdMs);
     else this.#endHold();
   };
 
-  #isPartlyAnswered(): boolean {
+  #hasSomeResponses(): boolean {
     if (this.#first === undefined) return false;
     const limitMs = this.#first.roundTripMs + SPREAD_MS_MAX;
     return this.#awaited.some(({ isQuickBatch, roundTripMs }) => isQuickBatch && roundTripMs <= limitMs);

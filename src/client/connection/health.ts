@@ -93,8 +93,8 @@ export class Vitals {
   }
 
   /** The timed request has left the pipeline. An answer counts even if its caller has given up. */
-  endTiming(isAnswered: boolean): void {
-    if (isAnswered && this.#timedAt !== undefined) {
+  endTiming(hasResponse: boolean): void {
+    if (hasResponse && this.#timedAt !== undefined) {
       this.roundTrip.record(Math.max(0, this.receivedAt - this.#timedAt));
       this.measuredAt = this.receivedAt;
     }
@@ -107,7 +107,7 @@ export class Vitals {
     return nowMs - (this.#timedAt ?? nowMs);
   }
 
-  answered(): void {
+  onResponse(): void {
     this.timeouts = 0;
   }
 

@@ -23,6 +23,9 @@ import {
 import { type Deadlines, SILENT_MS_MIN, SWEEP_MS } from '../base/deadlines.js';
 import type { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
+import { Call, Chunk, type Draft, Mark, type Reject, type Resolve } from '../calls/call.js';
+import { Refusals } from '../calls/refusals.js';
+import type { Destination } from '../calls/request-error.js';
 import {
   complete,
   deadlineError,
@@ -31,10 +34,7 @@ import {
   REFUSALS,
   unreachableError,
   unsupportedError,
-} from '../calls/answer.js';
-import { Call, Chunk, type Draft, Mark, type Reject, type Resolve } from '../calls/call.js';
-import { Refusals } from '../calls/refusals.js';
-import type { Destination } from '../calls/request-error.js';
+} from '../calls/response.js';
 import type { SharedReads } from '../calls/shared-reads.js';
 import { type Flushed, Flusher, HOLD_MS_MAX } from './flusher.js';
 import type { FrameSink, ValueSink } from './frame-reader.js';
@@ -243,7 +243,7 @@ export class Pipeline implements FrameSink, Flushed {
     chunk.live++;
     if (this.#batchBytes === 0) this.#batchBeganAt = this.#clockMs;
     this.#batchBytes += bytes;
-    if ((this.vitals.timedId === 0 || !this.#hasQuickRequest) && call.isAnsweredAtOnce) {
+    if ((this.vitals.timedId === 0 || !this.#hasQuickRequest) && call.isServedAtOnce) {
       this.#hasQuickRequest = true;
       this.vitals.timedId ||= id;
     }
@@ -387,7 +387,7 @@ export class Pipeline implements FrameSink, Flushed {
     return calls;
   }
 
-  /** Handles a complete response. Hot path: allocates only what readAnswer does. */
+  /** Handles a complete response. Hot path: allocates only what readResult does. */
   takeFrame(bytes: Buffer, view: DataView, at: number, end: number): boolean {
     const id = view.getInt32(at + ID_AT, true);
     const call = this.#pending.find(id);
@@ -395,7 +395,7 @@ export class Pipeline implements FrameSink, Flushed {
     this.#release(call, true);
     if (call.isSettled) return true;
     const status = bytes[at + STATUS_AT] as number;
-    this.vitals.answered();
+    this.vitals.onResponse();
     if (status !== Status.OK && REFUSALS.has(status)) {
       call.detach();
       const epoch =
@@ -427,7 +427,7 @@ export class Pipeline implements FrameSink, Flushed {
       if (this.#pending.find(id) !== call) return false;
       this.#release(call, true);
       if (call.isSettled) return true;
-      this.vitals.answered();
+      this.vitals.onResponse();
       call.succeed(value, RESPONSE_HEADER_BYTES + value.length);
       return true;
     };
@@ -445,7 +445,7 @@ export class Pipeline implements FrameSink, Flushed {
       this.#renewals?.delete(call);
       isBatchThinner ||= isUnsent;
       // A call that waits for replicas says nothing about their leader.
-      const isOwnDelay = call.isAnsweredAtOnce && !call.is(Mark.SHORTENED);
+      const isOwnDelay = call.isServedAtOnce && !call.is(Mark.SHORTENED);
       if (!isUnsent && isOwnDelay && (!isBehind || this.isHeldBack)) this.vitals.timedOut();
     }
     if (isBatchThinner) this.#rewrite();
@@ -533,9 +533,9 @@ export class Pipeline implements FrameSink, Flushed {
     return ((call.sequence - this.#batchSequence) | 0) >= 0;
   }
 
-  #release(call: Call, isAnswered: boolean): void {
+  #release(call: Call, hasResponse: boolean): void {
     if (this.wave !== 'responded' && !this.isUnsent(call)) this.flusher.responded(this);
-    if (call.id === this.vitals.timedId) this.vitals.endTiming(isAnswered);
+    if (call.id === this.vitals.timedId) this.vitals.endTiming(hasResponse);
     this.#pending.remove(call);
     const chunk = call.chunk;
     if (--chunk.live > 0 || chunk.isRetired) return;

@@ -70,17 +70,17 @@ export class Trial {
     if (this.#isOver) return Promise.resolve(undefined);
     const dialled = new Promise<Parked | undefined>((resolve) => {
       let owed = 0;
-      let answered = (_isOk: boolean): void => undefined;
+      let onResponse = (_isOk: boolean): void => undefined;
       const ask = (requests: readonly Buffer[]): Promise<boolean> =>
         new Promise((settle) => {
-          [owed, answered] = [requests.length, settle];
+          [owed, onResponse] = [requests.length, settle];
           if (connection.isLost) settle(false);
           else connection.write(requests);
         });
       const takeFrame = (bytes: Buffer, _view: DataView, at: number): boolean => {
         const { id, status } = readResponse(bytes, at);
         if (id !== HELLO_ID || status !== Status.OK || owed === 0) connection.close(`${address} cannot be used`);
-        else if (--owed === 0) answered(true);
+        else if (--owed === 0) onResponse(true);
         return true;
       };
       const events: ConnectionEvents = {
@@ -92,7 +92,7 @@ export class Trial {
         lost: (error) => {
           this.#lost(error, address);
           resolve(undefined);
-          answered(false);
+          onResponse(false);
         },
         written: () => undefined,
         received: () => undefined,

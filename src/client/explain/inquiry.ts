@@ -41,8 +41,8 @@ export class Inquiry {
     const facts: NodeFacts[][] = [];
     for (const batch of batchesOf(keys)) {
       const members = this.topology.members.filter(({ name }) => !this.silences.has(name));
-      const answers = await Promise.all(members.map(({ name }) => this.#askNode(name, batch)));
-      facts.push(...batch.map((_, at) => answers.flatMap((answer) => answer[at] ?? [])));
+      const responses = await Promise.all(members.map(({ name }) => this.#askNode(name, batch)));
+      facts.push(...batch.map((_, at) => responses.flatMap((response) => response[at] ?? [])));
     }
     return facts;
   }
@@ -50,8 +50,8 @@ export class Inquiry {
   async #askNode(node: string, keys: readonly string[]): Promise<NodeFacts[]> {
     const draft = rawDraft(Opcode.OPERATE, this.deadlineMs, Buffer.from(JSON.stringify({ kind: 'explain', keys })));
     try {
-      const answer = (await this.fleet.issueTo(node, draft)) as ResponseFrame;
-      return (JSON.parse(answer.value.toString()) as KeyFacts[]).map((facts) => ({ ...facts, node }));
+      const response = (await this.fleet.issueTo(node, draft)) as ResponseFrame;
+      return (JSON.parse(response.value.toString()) as KeyFacts[]).map((facts) => ({ ...facts, node }));
     } catch (error) {
       if (!(error instanceof HengeError) || error.code === 'CLOSED') throw error;
       this.silences.set(node, silenceOf(node, error));

@@ -9,7 +9,6 @@ import { escapeBraces } from '../base/braces.js';
 import { wrongArgument } from '../base/errors.js';
 import { joinKeys, type Key } from '../base/key.js';
 import type { Ttl } from '../base/times.js';
-import type { Count, Entry } from '../calls/answer.js';
 import {
   type CallOptions,
   type CreateOptions,
@@ -20,6 +19,7 @@ import {
   type TouchCondition,
   type WriteOptions,
 } from '../calls/options.js';
+import type { Count, Entry } from '../calls/response.js';
 import type { ChannelTarget, SubscribeOptions } from '../channels/options.js';
 import type { Subscription } from '../channels/subscription.js';
 import { explain } from '../explain/explain.js';

@@ -14,8 +14,7 @@ import { backgroundOf } from '../base/background.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
 import { parseTtl, type Ttl } from '../base/times.js';
-import type { Entry } from '../calls/answer.js';
-import { AnswerKind, type Bulk, type Draft } from '../calls/call.js';
+import { type Bulk, type Draft, ResultKind } from '../calls/call.js';
 import {
   hasVersion,
   integerOf,
@@ -40,6 +39,7 @@ import {
   type TouchCondition,
   type WriteOptions,
 } from '../calls/options.js';
+import type { Entry } from '../calls/response.js';
 import type { Channels } from '../channels/channels.js';
 import { encodeValue, kindOf } from '../codec/codec.js';
 import type { Compression } from '../codec/compression.js';
@@ -137,13 +137,13 @@ export class Operations {
   get<T = unknown>(key: Key, options?: GetOptions, note?: ReadNote): Promise<T | undefined> {
     // Hot path without options: see Fleet.issue.
     try {
-      if (options?.tags !== undefined) return this.#reads.open(key, 0, AnswerKind.VALUE, options, this.#prefix, note);
+      if (options?.tags !== undefined) return this.#reads.open(key, 0, ResultKind.VALUE, options, this.#prefix, note);
       const near =
         this.#near !== undefined && isForNear(options)
           ? this.#reads.near<T>(this.#near, key, options, note)
           : undefined;
       if (near !== undefined) return near;
-      return this.#requests.send(this.#requests.read(key, 0, AnswerKind.VALUE, options), options);
+      return this.#requests.send(this.#requests.read(key, 0, ResultKind.VALUE, options), options);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -151,7 +151,7 @@ export class Operations {
 
   getEntry<T = unknown>(key: Key, options?: EntryOptions): Promise<Entry<T> | undefined> {
     try {
-      return this.#reads.get(key, RequestFlag.WANT_META, AnswerKind.ENTRY, options);
+      return this.#reads.get(key, RequestFlag.WANT_META, ResultKind.ENTRY, options);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -167,7 +167,7 @@ export class Operations {
     const isLight = sizes.isLight(keys.length, Math.min(keys.length, MANY_IN_FLIGHT_MAX), beganAt);
     if (isLight) return this.#readMany(keys, request, undefined);
     return this.#readMany(keys, request, bulk).finally(() =>
-      sizes.noteRead(bulk.answered, bulk.bytes, beganAt, this.#fleet.now),
+      sizes.noteRead(bulk.responses, bulk.bytes, beganAt, this.#fleet.now),
     );
   }
 
@@ -182,12 +182,12 @@ export class Operations {
   }
 
   async has(key: Key, options?: GetOptions): Promise<boolean> {
-    return this.#reads.get(key, WRAPPER_ONLY, AnswerKind.FOUND, options);
+    return this.#reads.get(key, WRAPPER_ONLY, ResultKind.FOUND, options);
   }
 
   async ttl(key: Key, options?: GetOptions): Promise<number | undefined> {
     const flags = WRAPPER_ONLY | RequestFlag.WANT_META;
-    return this.#reads.get(key, flags, AnswerKind.TTL, options);
+    return this.#reads.get(key, flags, ResultKind.TTL, options);
   }
 
   set(key: Key, value: unknown, options?: SetOptions): Promise<unknown> {
@@ -202,7 +202,7 @@ export class Operations {
   /** Stores what was encoded last. */
   #set(key: Key, options: SetOptions | undefined, steps?: Steps): Promise<unknown> {
     const draft = this.#requests.write(Opcode.SET, key, options, SET_OPTIONS);
-    draft.answer = AnswerKind.DONE;
+    draft.resultKind = ResultKind.DONE;
     draft.extrasBytes = 8;
     if (options === undefined) putTtl(draft, TTL_AT, this.#settings.ttlMs);
     else putSetOptions(draft, options, this.#settings.ttlMs);
@@ -235,7 +235,7 @@ export class Operations {
       this.#encoded = bytes;
       return this.#set(key, options, steps);
     };
-    const get: Space['get'] = (key, options) => this.#reads.open(key, 0, AnswerKind.ENCODED, options);
+    const get: Space['get'] = (key, options) => this.#reads.open(key, 0, ResultKind.ENCODED, options);
     return { parts: this.#parts, prefix: this.#prefix, get, set };
   }
 
@@ -266,7 +266,7 @@ export class Operations {
 
   async take<T = unknown>(key: Key, options: WriteOptions = {}): Promise<T | undefined> {
     const draft = this.#requests.write(Opcode.DELETE, key, options);
-    draft.answer = AnswerKind.VALUE;
+    draft.resultKind = ResultKind.VALUE;
     draft.decoder = this.#parts.opener.forCall();
     // The caller may reuse its buffer.
     const own = typeof key === 'string' ? key : Buffer.from(key);
@@ -305,7 +305,7 @@ export class Operations {
   delete(key: Key, options?: DeleteOptions): Promise<boolean> {
     try {
       const draft = this.#requests.write(Opcode.DELETE, key, options, DELETE_OPTIONS);
-      draft.answer = AnswerKind.FOUND;
+      draft.resultKind = ResultKind.FOUND;
       if (options !== undefined && hasVersion(options)) putVersion(draft, options.ifVersion);
       return this.#requests.send(draft, options);
     } catch (error) {
@@ -321,7 +321,7 @@ export class Operations {
     try {
       const ttlMs = parseTtl(ttl);
       const draft = this.#requests.write(Opcode.TOUCH, key, options);
-      draft.answer = AnswerKind.FOUND;
+      draft.resultKind = ResultKind.FOUND;
       draft.extrasBytes = 8;
       putTtl(draft, TTL_AT, ttlMs);
       if (condition !== undefined) putVersion(draft, condition.version);
@@ -329,7 +329,7 @@ export class Operations {
       draft.isUnordered ||= condition !== undefined;
       if (condition?.mustBeProtected) draft.flags |= RequestFlag.IF_PROTECTED;
       if (options === undefined || !(OF_ITEM in options)) return this.#requests.send(draft, options);
-      draft.answer = AnswerKind.STORED;
+      draft.resultKind = ResultKind.STORED;
       draft.flags |= RequestFlag.WANT_META;
       return this.#requests.send(draft, options).then(Boolean);
     } catch (error) {
@@ -344,7 +344,7 @@ export class Operations {
   increment(key: Key, by: number | bigint = 1, options?: IncrementOptions<number | bigint>): Promise<unknown> {
     try {
       const draft = this.#increment(key, by, options);
-      draft.answer = typeof by === 'bigint' ? AnswerKind.BIGINT : AnswerKind.NUMBER;
+      draft.resultKind = typeof by === 'bigint' ? ResultKind.BIGINT : ResultKind.NUMBER;
       return this.#requests.send(draft, options);
     } catch (error) {
       return Promise.reject(error);
@@ -354,7 +354,7 @@ export class Operations {
   incrementEntry(key: Key, by: number | bigint = 1, options?: IncrementOptions<number | bigint>): Promise<unknown> {
     try {
       const draft = this.#increment(key, by, options);
-      draft.answer = typeof by === 'bigint' ? AnswerKind.BIGINT_COUNT : AnswerKind.COUNT;
+      draft.resultKind = typeof by === 'bigint' ? ResultKind.BIGINT_COUNT : ResultKind.COUNT;
       draft.flags |= RequestFlag.WANT_META;
       return this.#requests.send(draft, options);
     } catch (error) {
@@ -378,7 +378,7 @@ export class Operations {
       throw wrongArgument(`only a string or bytes can be appended, not ${typeof addition}`);
     }
     const draft = this.#requests.write(Opcode.APPEND, key, options, CREATE_OPTIONS);
-    draft.answer = AnswerKind.LENGTH;
+    draft.resultKind = ResultKind.LENGTH;
     draft.encoding = typeof addition === 'string' ? Encoding.UTF8 : Encoding.BYTES;
     draft.value = addition;
     draft.extrasBytes = 8;

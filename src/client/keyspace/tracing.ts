@@ -9,7 +9,7 @@
 import { tracingChannel } from 'node:diagnostics_channel';
 import { type AppShare, addAppTime, awaitApp } from '../base/app-share.js';
 import { appNow } from '../base/moment.js';
-import type { Entry } from '../calls/answer.js';
+import type { Entry } from '../calls/response.js';
 import type { ReadNote, ReadOutcome } from '../reading/counts.js';
 import type { GetOptions } from '../tags/call-options.js';
 import { labelOf } from './labels.js';

@@ -8,7 +8,7 @@ import { Encoding, META_BYTES, Opcode, Purpose, RequestFlag, type ResponseFrame 
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { performance } from '../base/timers.js';
-import { AnswerKind, Bulk, Draft, Mark, ReadFlag } from '../calls/call.js';
+import { Bulk, Draft, Mark, ReadFlag, ResultKind } from '../calls/call.js';
 import { putTtl, TTL_AT } from '../calls/extras.js';
 import { copiesOf } from '../routing/quorum.js';
 import type { Topology } from '../routing/router.js';
@@ -61,7 +61,7 @@ export class Chunks {
 
   /** The bytes must not change until the promise settles. */
   async put(job: Job, key: Key, bytes: Uint8Array, life: { ttlMs: number; isProtected: boolean }): Promise<void> {
-    const draft = expiring(draftOf(Opcode.SET, key, job, AnswerKind.DONE), life.ttlMs);
+    const draft = expiring(draftOf(Opcode.SET, key, job, ResultKind.DONE), life.ttlMs);
     if (life.isProtected) draft.flags |= RequestFlag.PROTECT;
     draft.value = bytes;
     draft.bulk = this.#bulkOf('write', job);
@@ -86,13 +86,13 @@ export class Chunks {
 
   /** False if a chunk is missing. */
   touchAll(job: Job, head: Head, ttlMs: number): Promise<boolean> {
-    return forAll(job, head, (key) => this.send(expiring(draftOf(Opcode.TOUCH, key, job, AnswerKind.FOUND), ttlMs)));
+    return forAll(job, head, (key) => this.send(expiring(draftOf(Opcode.TOUCH, key, job, ResultKind.FOUND), ttlMs)));
   }
 
   /** Ends the protection of the chunks, and gives them this time to live. False if a chunk is missing. */
   unprotectAll(job: Job, head: Head, ttlMs: number): Promise<boolean> {
     return forAll(job, head, async (key) => {
-      const touch = (ms: number) => this.send(expiring(draftOf(Opcode.TOUCH, key, job, AnswerKind.FOUND), ms));
+      const touch = (ms: number) => this.send(expiring(draftOf(Opcode.TOUCH, key, job, ResultKind.FOUND), ms));
       return (await touch(0)) && (ttlMs === 0 || touch(ttlMs));
     });
   }
@@ -104,7 +104,7 @@ export class Chunks {
     const atOne = { ...job, level: 0 };
     const endAt = performance.now() + job.deadlineMs;
     await forAll(job, head, (key) =>
-      this.send(draftOf(Opcode.DELETE, key, atOne, AnswerKind.FOUND)).then(
+      this.send(draftOf(Opcode.DELETE, key, atOne, ResultKind.FOUND)).then(
         () => true,
         () => performance.now() < endAt,
       ),
@@ -140,7 +140,7 @@ export class Chunks {
       const present = await this.present(job);
       if (present?.head?.id !== head.id) return true;
       if (await forAll(job, head, async (key) => (await this.#confirm(job, key)) !== undefined)) return false;
-      const draft = draftOf(Opcode.DELETE, job.key, { ...job, level: 0 }, AnswerKind.FOUND);
+      const draft = draftOf(Opcode.DELETE, job.key, { ...job, level: 0 }, ResultKind.FOUND);
       draft.flags |= RequestFlag.IF_VERSION;
       draft.extrasBytes = present.version.copy(draft.extras);
       if (await this.send(draft)) await this.deleteAll(job, head);
@@ -171,7 +171,7 @@ export class Chunks {
     const copies = copiesOf(this.fleet.topology);
     if (copies === 'short') throw new HengeError('NOT_ENOUGH_REPLICAS', 'too few copies are there to confirm a miss');
     const level = copies === 'alone' ? ReadFlag.PRIMARY : ReadFlag.QUORUM;
-    const draft = draftOf(Opcode.GET, key, { ...job, level }, AnswerKind.RAW);
+    const draft = draftOf(Opcode.GET, key, { ...job, level }, ResultKind.RAW);
     draft.encoding = Purpose.OWN;
     draft.flags |= RequestFlag.NO_VALUE;
     draft.marks |= Mark.AWAITS_NO_COPIES;
@@ -185,7 +185,7 @@ export class Chunks {
   }
 
   async #read(job: Job, key: Key, flags: number, bulk?: Bulk): Promise<ResponseFrame | undefined> {
-    const draft = draftOf(Opcode.GET, key, job, AnswerKind.RAW);
+    const draft = draftOf(Opcode.GET, key, job, ResultKind.RAW);
     draft.encoding = Purpose.OWN;
     draft.flags |= flags;
     draft.bulk = bulk;
@@ -196,9 +196,9 @@ export class Chunks {
   }
 }
 
-function draftOf(opcode: number, key: Key, { deadlineMs, level }: Job, answer: AnswerKind): Draft {
+function draftOf(opcode: number, key: Key, { deadlineMs, level }: Job, resultKind: ResultKind): Draft {
   // A replica's miss must not pass for a lost chunk.
-  return Object.assign(new Draft(), { opcode, key, deadlineMs, answer, flags: level, mayHedge: false });
+  return Object.assign(new Draft(), { opcode, key, deadlineMs, resultKind, flags: level, mayHedge: false });
 }
 
 function expiring(draft: Draft, ttlMs: number): Draft {
@@ -212,9 +212,9 @@ async function forAll(job: Job, head: Head, ask: (key: Key) => Promise<boolean>)
   const count = chunkCountOf(head);
   for (let from = 0; from < count; from += BATCH_MAX) {
     const length = Math.min(BATCH_MAX, count - from);
-    const answers = Array.from({ length }, (_, i) => ask(chunkKeyOf(job.key, head, from + i)));
-    await Promise.allSettled(answers);
-    if ((await Promise.all(answers)).includes(false)) return false;
+    const responses = Array.from({ length }, (_, i) => ask(chunkKeyOf(job.key, head, from + i)));
+    await Promise.allSettled(responses);
+    if ((await Promise.all(responses)).includes(false)) return false;
   }
   return true;
 }

@@ -9,7 +9,7 @@
 
 import { Encoding, isProvisional, RequestFlag, type Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
-import { AnswerKind, copyOfDraft, type Draft, Mark } from '../calls/call.js';
+import { copyOfDraft, type Draft, Mark, ResultKind } from '../calls/call.js';
 import { TTL_AT } from '../calls/extras.js';
 import type { Chunks, Job, Present } from './chunks.js';
 import { encodeHead } from './head.js';
@@ -33,20 +33,21 @@ export async function commit(chunks: Chunks, job: Job, upload: Upload, set: Draf
     const draft = copyOfDraft({ ...set, encoding, value: bytes });
     const mayRace = !isConditional && races < RACES_MAX;
     if (mayRace) requireUnchanged(draft, old);
-    const answer = await chunks.send<unknown>(draft).catch((error: unknown) => {
+    const response = await chunks.send<unknown>(draft).catch((error: unknown) => {
       upload.mayHaveHead = error instanceof HengeError && error.maybeApplied;
       // A plain set must not wait for the absent copies of the old value. Its next try has no condition.
       const lacksCopies = error instanceof HengeError && IN_DOUBT.includes(error.code) && !error.maybeApplied;
       if (!mayRace || !lacksCopies) throw error;
       races = RACES_MAX;
     });
-    if (answer === undefined && mayRace) continue;
-    if (answer === undefined && isConditional) return undefined;
+    if (response === undefined && mayRace) continue;
+    if (response === undefined && isConditional) return undefined;
     upload.mayHaveHead = true;
     const isBlind = mayRace && (set.flags & RequestFlag.KEEP_TTL) === 0;
-    if (isBlind && isProvisional(answer as Version)) await chunks.send(copyOfDraft({ ...set, encoding, value: bytes }));
+    if (isBlind && isProvisional(response as Version))
+      await chunks.send(copyOfDraft({ ...set, encoding, value: bytes }));
     if (old?.head !== undefined) await chunks.deleteAll(job, old.head);
-    return isConditional ? answer : undefined;
+    return isConditional ? response : undefined;
   }
 }
 
@@ -68,7 +69,7 @@ async function prepare(chunks: Chunks, job: Job, upload: Upload, set: Draft, isF
 }
 
 function requireUnchanged(draft: Draft, old: Present | undefined): void {
-  draft.answer = AnswerKind.STORED;
+  draft.resultKind = ResultKind.STORED;
   draft.marks |= Mark.AWAITS_NO_COPIES;
   draft.flags |= RequestFlag.WANT_META | (old === undefined ? RequestFlag.IF_ABSENT : RequestFlag.IF_VERSION);
   if (old !== undefined) draft.extrasBytes += old.version.copy(draft.extras, VERSION_AT);

@@ -143,9 +143,9 @@ export class LargeValues {
   }
 
   async #commit(job: Job, upload: Upload, set: Draft): Promise<unknown> {
-    const answer = await commit(this.chunks, job, upload, set);
+    const response = await commit(this.chunks, job, upload, set);
     if (upload.mayHaveHead) this.note(job.key, upload.head);
-    return answer;
+    return response;
   }
 
   #mayBeLarge({ opcode, value }: Draft): boolean {
@@ -216,10 +216,10 @@ export class LargeValues {
   }
 
   #replace(job: Job, written: Promise<unknown>, replaced: Promise<Head | undefined>): Promise<unknown> {
-    const release = async (answer: unknown): Promise<unknown> => {
+    const release = async (response: unknown): Promise<unknown> => {
       const head = await replaced;
       if (head !== undefined && (await this.chunks.release(job, head))) this.#seen.delete(idOf(job.key));
-      return answer;
+      return response;
     };
     return this.during(written.then(release));
   }

@@ -14,7 +14,7 @@ import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { appNow } from '../base/moment.js';
 import { limitAppTime, performance, setTimeout } from '../base/timers.js';
-import { type Lease, tokenOf } from '../calls/answer.js';
+import { type Lease, tokenOf } from '../calls/response.js';
 import type { Tagging } from '../codec/envelope.js';
 import type { Fleet } from '../routing/fleet.js';
 import { LoadTags } from '../tags/load-tags.js';

@@ -2,10 +2,10 @@
 
 import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import type { Key } from '../base/key.js';
-import type { Lease } from '../calls/answer.js';
-import { AnswerKind, type Draft, ReadFlag } from '../calls/call.js';
+import { type Draft, ReadFlag, ResultKind } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
 import { readFlags } from '../calls/options.js';
+import type { Lease } from '../calls/response.js';
 import { encodeValue, isRedisCollection, withFreshness } from '../codec/codec.js';
 import { readEnvelope, type Tagging, withEnvelope } from '../codec/envelope.js';
 import { isForNear } from '../near/near.js';
@@ -59,8 +59,8 @@ export class FlightCache {
       const level = readFlags(options?.read, parts.settings.readFlags);
       const found: Promise<Judged> =
         options?.tags !== undefined || (parts.near && isForNear(options))
-          ? this.#reads.open(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options, scope, undefined, markers)
-          : requests.send(requests.read(key, RequestFlag.LEASE, AnswerKind.FRESHNESS, options), options);
+          ? this.#reads.open(key, RequestFlag.LEASE, ResultKind.FRESHNESS, options, scope, undefined, markers)
+          : requests.send(requests.read(key, RequestFlag.LEASE, ResultKind.FRESHNESS, options), options);
       if (level === ReadFlag.PRIMARY) return found;
       return found.then((it) => ('freshUntil' in it ? it : this.#askLeader(key, options ?? {}, scope, it)));
     } catch (error) {
@@ -102,7 +102,7 @@ export class FlightCache {
   /** Asks for the key's fill lease. With a flag, its holder renews the lease or gives it back. */
   lease(key: Key, flag: number, deadlineMs?: number): Promise<Lease> {
     const flags = RequestFlag.LEASE | RequestFlag.NO_VALUE | RequestFlag.WANT_META | flag;
-    const draft = this.requests.read(key, flags, AnswerKind.LEASE, { deadlineMs, read: 'primary' });
+    const draft = this.requests.read(key, flags, ResultKind.LEASE, { deadlineMs, read: 'primary' });
     draft.isUnordered = true;
     return this.requests.send(draft, undefined);
   }
@@ -128,7 +128,7 @@ export class FlightCache {
     const { encoding, bytes } = freshUntil === undefined ? plain : withFreshness(plain, freshUntil);
     const draft = this.requests.write(Opcode.SET, key, options, SET_OPTIONS);
     draft.flags |= RequestFlag.LOCAL;
-    draft.answer = AnswerKind.DONE;
+    draft.resultKind = ResultKind.DONE;
     draft.extrasBytes = 8;
     putSetOptions(draft, options, this.parts.settings.ttlMs);
     draft.encoding = encoding;

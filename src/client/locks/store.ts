@@ -7,10 +7,10 @@ import { Encoding, Opcode, Purpose, RequestFlag, type Status, type Version } fro
 import { slotOf } from '../../ring/index.js';
 import { HengeError } from '../base/errors.js';
 import { LOCK_MARK } from '../base/reserved.js';
-import type { Entry } from '../calls/answer.js';
-import { AnswerKind, Draft } from '../calls/call.js';
+import { Draft, ResultKind } from '../calls/call.js';
 import { putCreateOptions, putSetOptions, putTtl, putVersion, TTL_AT } from '../calls/extras.js';
 import { type AckLevel, ackFlags, type ReadLevel, readFlags, type StoreOptions } from '../calls/options.js';
+import type { Entry } from '../calls/response.js';
 import type { Fleet } from '../routing/fleet.js';
 
 export { LOCK_MARK };
@@ -60,19 +60,19 @@ export class LockStore {
 
   /** Writes the lock's key if it is absent and its queue is empty. Resolves to its version, or else to the status. */
   lock(key: string, write: LockKeyWrite): Promise<Version | Status> {
-    this.#beginWrite(Opcode.LOCK, key, AnswerKind.LOCKED, write);
+    this.#beginWrite(Opcode.LOCK, key, ResultKind.LOCKED, write);
     return this.#issue();
   }
 
   /** Deletes the lock's key if it has this version, and then resolves to the length of its queue. */
   unlock(key: string, ifVersion: Version, ack: AckLevel): Promise<number | undefined> {
-    putVersion(this.#begin(Opcode.UNLOCK, key, ackFlags(ack, 0), AnswerKind.LENGTH), ifVersion);
+    putVersion(this.#begin(Opcode.UNLOCK, key, ackFlags(ack, 0), ResultKind.LENGTH), ifVersion);
     return this.#issue();
   }
 
   /** Writes the lock's key if it has this version; without one, if it is absent. Resolves to the new version. */
   setLock(key: string, write: LockKeyWrite, ifVersion: Version | undefined): Promise<Version | undefined> {
-    const draft = this.#beginWrite(Opcode.SET, key, AnswerKind.STORED, write);
+    const draft = this.#beginWrite(Opcode.SET, key, ResultKind.STORED, write);
     if (ifVersion === undefined) draft.flags |= RequestFlag.IF_ABSENT;
     else putVersion(draft, ifVersion);
     return this.#issue();
@@ -85,52 +85,52 @@ export class LockStore {
   }
 
   async read(key: string, level: ReadLevel = 'primary'): Promise<Entry<string> | undefined> {
-    this.#begin(Opcode.GET, key, readFlags(level, 0) | RequestFlag.WANT_META, AnswerKind.ENTRY);
+    this.#begin(Opcode.GET, key, readFlags(level, 0) | RequestFlag.WANT_META, ResultKind.ENTRY);
     return this.#issue();
   }
 
   /** Stores a protected item. Resolves to its version; to undefined if a condition did not hold. */
   async set(key: string, text: string, options: Pick<StoreOptions, 'ttl' | 'ifVersion'>): Promise<Version | undefined> {
-    const draft = this.#begin(Opcode.SET, key, RequestFlag.WANT_META | RequestFlag.PROTECT, AnswerKind.STORED, text);
+    const draft = this.#begin(Opcode.SET, key, RequestFlag.WANT_META | RequestFlag.PROTECT, ResultKind.STORED, text);
     putSetOptions(draft, options, 0);
     return this.#issue();
   }
 
   /** `ttl` is for an item that this creates. */
   async append(key: string, text: string, ttl: number): Promise<unknown> {
-    const draft = this.#begin(Opcode.APPEND, key, 0, AnswerKind.LENGTH, text);
+    const draft = this.#begin(Opcode.APPEND, key, 0, ResultKind.LENGTH, text);
     putCreateOptions(draft, TTL_AT, { ttl, protect: true }, 0);
     return this.#issue();
   }
 
   async touch(key: string, ttlMs: number): Promise<boolean> {
-    const draft = this.#begin(Opcode.TOUCH, key, 0, AnswerKind.FOUND);
+    const draft = this.#begin(Opcode.TOUCH, key, 0, ResultKind.FOUND);
     draft.extrasBytes = 8;
     putTtl(draft, TTL_AT, ttlMs);
     return this.#issue();
   }
 
   async delete(key: string, ifVersion?: Version, ack?: AckLevel): Promise<boolean> {
-    const draft = this.#begin(Opcode.DELETE, key, ackFlags(ack, 0), AnswerKind.FOUND);
+    const draft = this.#begin(Opcode.DELETE, key, ackFlags(ack, 0), ResultKind.FOUND);
     if (ifVersion !== undefined) putVersion(draft, ifVersion);
     return this.#issue();
   }
 
-  #beginWrite(opcode: number, key: string, answer: AnswerKind, write: LockKeyWrite): Draft {
+  #beginWrite(opcode: number, key: string, resultKind: ResultKind, write: LockKeyWrite): Draft {
     const flags = ackFlags(write.ack, 0) | RequestFlag.WANT_META | RequestFlag.PROTECT;
-    const draft = this.#begin(opcode, key, flags, answer, write.text);
+    const draft = this.#begin(opcode, key, flags, resultKind, write.text);
     putTtl(draft, TTL_AT, write.ttlMs);
     draft.deadlineMs = write.deadlineMs;
     return draft;
   }
 
   /** A request with a text has a time to live as its extras. */
-  #begin(opcode: number, key: string, flags: number, answer: AnswerKind, value?: string): Draft {
+  #begin(opcode: number, key: string, flags: number, resultKind: ResultKind, value?: string): Draft {
     const draft = this.#draft;
     draft.opcode = opcode;
     draft.key = key;
     draft.flags = flags;
-    draft.answer = answer;
+    draft.resultKind = resultKind;
     draft.value = value;
     draft.extrasBytes = value === undefined ? 0 : 8;
     if (value !== undefined) draft.encoding = Encoding.UTF8;

@@ -53,7 +53,7 @@ interface Waiter extends Caller {
   stop(): void;
 }
 
-const unansweredError = (waitMs: number): HengeError =>
+const noResponseError = (waitMs: number): HengeError =>
   new HengeError('UNREACHABLE', `the lock's node did not respond within the wait of ${waitMs} ms`);
 
 /** The attempt goes on with a read, which finds out whether the node is really gone. */
@@ -103,7 +103,7 @@ export class WaitList {
         if (waiter === this.#trying) afterReading(() => this.#giveUp(waiter));
         else this.#giveUp(waiter);
       } else if (settings.waitMs > 0) {
-        if (this.parts.isInDoubt()) this.#fail(waiter, this.#error ?? unansweredError(settings.waitMs));
+        if (this.parts.isInDoubt()) this.#fail(waiter, this.#error ?? noResponseError(settings.waitMs));
         else cancel = this.parts.clock.after(SWEEP_MS, endWait);
       }
     };

@@ -7,7 +7,7 @@
 
 import { isAscii } from 'node:buffer';
 import { Encoding } from '../../protocol/index.js';
-import type { Kept } from '../calls/answer.js';
+import type { Kept } from '../calls/response.js';
 import { decodeValue, innerOf, isWrapped } from '../codec/codec.js';
 import { decompressUpTo } from '../codec/compression.js';
 

@@ -16,8 +16,8 @@ import type { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { LinkedMap } from '../base/linked-map.js';
 import { type Moment, momentAt, msSince } from '../base/moment.js';
-import type { Kept, Lease } from '../calls/answer.js';
 import type { ReadOptions } from '../calls/options.js';
+import type { Kept, Lease } from '../calls/response.js';
 import type { Classes } from '../codec/classes.js';
 import { decodeValueSoon, decodeWithFreshness, hasWrapper, isWrapped } from '../codec/codec.js';
 import { HotKeys } from '../hot-keys/hot-keys.js';
@@ -103,9 +103,9 @@ export class Near implements Watcher {
   ): Promise<unknown> {
     const item = this.#counted(this.#find(key));
     if (item !== undefined) return this.#valueOf(item, open, hit);
-    return this.read(key, ask).then((answer) => {
-      if (!('bytes' in answer)) return undefined;
-      return open && hasWrapper(answer.encoding) ? open(answer, false) : this.#decode(answer);
+    return this.read(key, ask).then((response) => {
+      if (!('bytes' in response)) return undefined;
+      return open && hasWrapper(response.encoding) ? open(response, false) : this.#decode(response);
     });
   }
 
@@ -125,8 +125,8 @@ export class Near implements Watcher {
   async marker(key: string, ask: () => Promise<Kept | Lease>): Promise<unknown> {
     const item = this.#find(key);
     if (item !== undefined) return item.value;
-    const answer = await this.read(key, ask);
-    return 'bytes' in answer ? answer.bytes.toString() : undefined;
+    const response = await this.read(key, ask);
+    return 'bytes' in response ? response.bytes.toString() : undefined;
   }
 
   /** A kept value that must be opened at each hit, because its tags may have been invalidated. */
@@ -194,11 +194,11 @@ export class Near implements Watcher {
     const askedAt = momentAt(this.clock());
     this.#readings.set(key, askedAt);
     try {
-      const answer = await ask();
-      if (this.#readings.get(key) !== askedAt) return answer;
-      if (admitted !== 'hot') return 'bytes' in answer ? this.#keep(key, answer, admitted === 'trial') : answer;
-      this.#keepHot(key, answer, askedAt);
-      return answer;
+      const response = await ask();
+      if (this.#readings.get(key) !== askedAt) return response;
+      if (admitted !== 'hot') return 'bytes' in response ? this.#keep(key, response, admitted === 'trial') : response;
+      this.#keepHot(key, response, askedAt);
+      return response;
     } finally {
       if (this.#readings.get(key) === askedAt) this.#readings.delete(key);
     }
@@ -245,24 +245,24 @@ export class Near implements Watcher {
   }
 
   /** Returns the answer, decompressed if it was kept. */
-  #keep(key: string, answer: Kept, isTrial: boolean): Kept {
-    const plain = answer.isFromLeader ? decompressed(answer, VALUE_BYTES_MAX) : undefined;
-    if (plain === undefined) return answer;
+  #keep(key: string, response: Kept, isTrial: boolean): Kept {
+    const plain = response.isFromLeader ? decompressed(response, VALUE_BYTES_MAX) : undefined;
+    if (plain === undefined) return response;
     const item = itemOf(plain);
     const bytes = item.bytes + 2 * key.length + OVERHEAD_BYTES;
     if (bytes > this.settings.bytesMax) return plain;
-    const expiresAt = this.clock() + Math.min(answer.ttlMs, this.settings.ttlMs);
+    const expiresAt = this.clock() + Math.min(response.ttlMs, this.settings.ttlMs);
     this.#items.set(key, { kept: item.kept, value: item.value, bytes, expiresAt, isUsed: false, isTrial });
     this.#makeRoom();
     return plain;
   }
 
-  #keepHot(key: string, answer: Kept | Lease, askedAt: Moment): void {
-    const isFound = 'bytes' in answer;
+  #keepHot(key: string, response: Kept | Lease, askedAt: Moment): void {
+    const isFound = 'bytes' in response;
     // A miss without a condition came from replicas.
-    if (isFound ? !answer.isFromLeader : answer.condition === undefined) return;
-    const item = isFound ? itemOf(decompressed(answer, HOT_DECOMPRESSED_BYTES_MAX) ?? answer) : MISSING;
-    const ttlMs = isFound ? answer.ttlMs : Number.POSITIVE_INFINITY;
+    if (isFound ? !response.isFromLeader : response.condition === undefined) return;
+    const item = isFound ? itemOf(decompressed(response, HOT_DECOMPRESSED_BYTES_MAX) ?? response) : MISSING;
+    const ttlMs = isFound ? response.ttlMs : Number.POSITIVE_INFINITY;
     this.#hot?.keep(key, { item, bytes: item.bytes, ttlMs, askedAt }, this.clock());
   }
 

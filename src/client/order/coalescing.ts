@@ -11,9 +11,9 @@
 import { Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
 import type { Fifo } from '../base/fifo.js';
-import { type Count, safeNumber } from '../calls/answer.js';
-import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
+import { copyOfDraft, type Draft, ResultKind } from '../calls/call.js';
 import { CREATED_TTL_AT, DELTA_AT, INITIAL_AT } from '../calls/extras.js';
+import { type Count, safeNumber } from '../calls/response.js';
 import { hasWrapper } from '../codec/codec.js';
 import { beginsFold, type Coalesced, fold, isFoldable } from './folding.js';
 import { fail, type Waiter } from './waiter.js';
@@ -118,14 +118,14 @@ function canCoalesce(first: Draft, later: Draft): boolean {
     case Opcode.APPEND:
       return first.encoding === later.encoding;
     case Opcode.TOUCH:
-      return first.answer === later.answer && (flags & IF_VERSION) === 0;
+      return first.resultKind === later.resultKind && (flags & IF_VERSION) === 0;
     case Opcode.SET:
       return (flags & IF_VERSION) === 0
         ? (flags & IF_ABSENT) !== 0 ||
             ((flags & KEEP_TTL) !== 0 && !hasWrapper(first.encoding) && !hasWrapper(later.encoding))
         : isEqualFrom(VERSION_AT);
     default:
-      return first.answer === AnswerKind.VALUE && later.answer === AnswerKind.VALUE;
+      return first.resultKind === ResultKind.VALUE && later.resultKind === ResultKind.VALUE;
   }
 }
 
@@ -143,8 +143,8 @@ function commutes({ opcode, flags }: Draft, passed: Draft): boolean {
 }
 
 /** If such a read sees a later write, it must also see the touches before that write. */
-const readsValueWithExpiry = ({ opcode, answer }: Draft): boolean =>
-  opcode === Opcode.GET && answer === AnswerKind.ENTRY;
+const readsValueWithExpiry = ({ opcode, resultKind }: Draft): boolean =>
+  opcode === Opcode.GET && resultKind === ResultKind.ENTRY;
 
 function coalesce(drafts: readonly Draft[]): Coalesced {
   const first = drafts[0] as Draft;
@@ -165,15 +165,15 @@ function sumOf(drafts: readonly Draft[], draft: Draft): Coalesced {
   const later = laterSumsOf(drafts.map(({ extras }) => extras.readBigInt64LE(DELTA_AT)));
   for (const at of [DELTA_AT, INITIAL_AT])
     draft.extras.writeBigInt64LE(draft.extras.readBigInt64LE(at) + (later[0] as bigint), at);
-  draft.answer = AnswerKind.BIGINT_COUNT;
+  draft.resultKind = ResultKind.BIGINT_COUNT;
   draft.flags |= RequestFlag.WANT_META;
   const resultOf = (response: unknown, index: number): unknown => {
     if (response === undefined) return undefined;
     const total = response as Count<bigint>;
-    const { answer } = drafts[index] as Draft;
+    const { resultKind } = drafts[index] as Draft;
     const count = total.value - (later[index] as bigint);
-    const value = answer === AnswerKind.NUMBER || answer === AnswerKind.COUNT ? safeNumber(count) : count;
-    if (answer === AnswerKind.NUMBER || answer === AnswerKind.BIGINT) return value;
+    const value = resultKind === ResultKind.NUMBER || resultKind === ResultKind.COUNT ? safeNumber(count) : count;
+    if (resultKind === ResultKind.NUMBER || resultKind === ResultKind.BIGINT) return value;
     return { ...total, value, version: index === drafts.length - 1 ? total.version : outdated(total.version) };
   };
   return { draft, resultOf };

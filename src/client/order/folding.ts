@@ -4,7 +4,7 @@
  */
 
 import { Encoding, Opcode, RequestFlag } from '../../protocol/index.js';
-import { AnswerKind, copyOfDraft, type Draft } from '../calls/call.js';
+import { copyOfDraft, type Draft, ResultKind } from '../calls/call.js';
 import { CREATED_TTL_AT, DELTA_AT, INITIAL_AT, TTL_AT } from '../calls/extras.js';
 import { hasWrapper } from '../codec/codec.js';
 import { isBlind } from './started-writes.js';
@@ -26,11 +26,11 @@ export const beginsFold = (draft: Draft): boolean =>
   isFoldable(draft, draft) && (draft.opcode === Opcode.SET || isBlind(draft));
 
 /** A value with a wrapper may be missing although it is stored. */
-export function isFoldable(first: Draft, { opcode, flags, answer, encoding }: Draft): boolean {
+export function isFoldable(first: Draft, { opcode, flags, resultKind, encoding }: Draft): boolean {
   const usual = first.flags & (LEVEL_MASK | LOCAL);
-  if (opcode === Opcode.GET) return answer === AnswerKind.VALUE && flags === 0;
+  if (opcode === Opcode.GET) return resultKind === ResultKind.VALUE && flags === 0;
   if (opcode === Opcode.SET) return (flags & ~KEEP_TTL) === usual && !hasWrapper(encoding);
-  return flags === usual && (opcode === Opcode.DELETE || opcode === Opcode.TOUCH || answer === AnswerKind.NUMBER);
+  return flags === usual && (opcode === Opcode.DELETE || opcode === Opcode.TOUCH || resultKind === ResultKind.NUMBER);
 }
 
 /** Folds as many of the drafts as one request can stand for; `count` may be 0. */
@@ -76,16 +76,20 @@ function writeOf(item: Item | undefined, draft: Draft): Draft {
   draft.encoding = item?.encoding ?? 0;
   draft.value = item?.value;
   if (item === undefined)
-    return Object.assign(draft, { opcode: Opcode.DELETE, answer: AnswerKind.FOUND, extrasBytes: 0 });
+    return Object.assign(draft, { opcode: Opcode.DELETE, resultKind: ResultKind.FOUND, extrasBytes: 0 });
   draft.extras.writeBigUInt64LE(item.ttlMs, TTL_AT);
   return draft;
 }
 
-function resultBetween({ answer, decoder, key }: Draft, before: Item | undefined, after: Item | undefined): unknown {
-  if (answer === AnswerKind.FOUND) return before !== undefined;
-  if (answer === AnswerKind.NUMBER) return after?.value;
-  if (answer !== AnswerKind.VALUE || before === undefined) return undefined;
+function resultBetween(
+  { resultKind, decoder, key }: Draft,
+  before: Item | undefined,
+  after: Item | undefined,
+): unknown {
+  if (resultKind === ResultKind.FOUND) return before !== undefined;
+  if (resultKind === ResultKind.NUMBER) return after?.value;
+  if (resultKind !== ResultKind.VALUE || before === undefined) return undefined;
   const { encoding, value } = before;
   if (typeof value === 'number' || typeof value === 'bigint') return value;
-  return decoder?.open({ encoding, bytes: Buffer.from(value as string) }, { key, flags: 0, answer, deadlineAt: 0 });
+  return decoder?.open({ encoding, bytes: Buffer.from(value as string) }, { key, flags: 0, resultKind, deadlineAt: 0 });
 }

@@ -21,7 +21,7 @@ import type { Fleet } from '../routing/fleet.js';
 import { issueRun, type Run, runOf } from './coalescing.js';
 import type { KeyTable } from './key-table.js';
 import { isBlind, type StartedWrite, StartedWrites, signatureOf } from './started-writes.js';
-import { fail, lateError, unansweredError, type Waiter } from './waiter.js';
+import { fail, lateError, noResponseError, type Waiter } from './waiter.js';
 
 /** Hands writes to the fleet. */
 export interface Writer {
@@ -139,7 +139,7 @@ export class KeyQueue extends StartedWrites {
     const nowMs = fleet.now;
     for (const waiter of [...(this.#waiters ?? [])]) {
       const { draft, state } = waiter;
-      if (state === 'coalesced' && fleet.isOverdue(this.#deadlineOf(waiter))) fail(waiter, unansweredError(draft));
+      if (state === 'coalesced' && fleet.isOverdue(this.#deadlineOf(waiter))) fail(waiter, noResponseError(draft));
       if (state !== 'ready') continue;
       if (draft.opcode === Opcode.GET) {
         if (nowMs >= this.#deadlineOf(waiter) - draft.deadlineMs / 2) this.#start(waiter);
@@ -275,7 +275,7 @@ export class KeyQueue extends StartedWrites {
     const { disturbances, effects, last } = this;
     if ((draft.flags & RequestFlag.LEVEL_MASK) === ReadFlag.NEAREST) draft.flags &= ~RequestFlag.LEVEL_MASK;
     draft.mayHedge = false;
-    const { opcode, flags, answer, decoder, deadlineMs } = draft;
+    const { opcode, flags, resultKind, decoder, deadlineMs } = draft;
     const key = typeof draft.key === 'string' ? draft.key : Buffer.from(draft.key);
     const issuedAt = fleet.now;
     const response = fleet.issue(draft);
@@ -283,11 +283,19 @@ export class KeyQueue extends StartedWrites {
     const settle = (result: unknown): unknown => {
       // A write that meets a wrapper may take a second step, and its response may still wait for a quorum.
       const isBehind =
-        call?.wasAnsweredBy(last?.call?.pipeline) &&
+        call?.wasServedBy(last?.call?.pipeline) &&
         !last?.mayCorrectTtl(flags) &&
         (last?.isBlind || last?.state === 'ended' || !hasWrapper(call.responseEncoding));
       if (isPipelined && isBehind && disturbances === this.disturbances) return result;
-      const again = Object.assign(new Draft(), { opcode, key, flags, answer, decoder, deadlineMs, mayHedge: false });
+      const again = Object.assign(new Draft(), {
+        opcode,
+        key,
+        flags,
+        resultKind,
+        decoder,
+        deadlineMs,
+        mayHedge: false,
+      });
       again.encoding = Purpose.OWN;
       // A shared request has the latest deadline of its callers.
       const sinceMs = call === undefined || call.sharers !== undefined ? issuedAt : call.deadlineAt - deadlineMs;

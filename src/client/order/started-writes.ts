@@ -11,20 +11,20 @@
  */
 
 import { Opcode, REQUEST_HEADER_BYTES, RequestFlag } from '../../protocol/index.js';
-import { AnswerKind, type Call, type CallTracker, type Draft } from '../calls/call.js';
+import { type Call, type CallTracker, type Draft, ResultKind } from '../calls/call.js';
 
 const { IF_ABSENT, IF_VERSION, KEEP_TTL, LEVEL_MASK, LOCAL, WANT_META } = RequestFlag;
 
 /** Whether the write replaces whatever the key has. */
-export function isBlind({ opcode, flags, answer }: Record<'opcode' | 'flags' | 'answer', number>): boolean {
+export function isBlind({ opcode, flags, resultKind }: Record<'opcode' | 'flags' | 'resultKind', number>): boolean {
   // The draft of a `take` is a delete that asks for the value.
-  if (opcode === Opcode.DELETE) return (flags & IF_VERSION) === 0 && answer !== AnswerKind.VALUE;
+  if (opcode === Opcode.DELETE) return (flags & IF_VERSION) === 0 && resultKind !== ResultKind.VALUE;
   return opcode === Opcode.SET && (flags & (IF_ABSENT | IF_VERSION | KEEP_TTL)) === 0;
 }
 
 /** What a write is, without its key and its arguments, in a small integer. */
-export const signatureOf = ({ flags, opcode, encoding, answer }: Draft): number =>
-  flags | (opcode << 8) | (encoding << 16) | (answer << 24);
+export const signatureOf = ({ flags, opcode, encoding, resultKind }: Draft): number =>
+  flags | (opcode << 8) | (encoding << 16) | (resultKind << 24);
 
 /** Hot path of a hot key: each field is stored once, as in Call. */
 export class StartedWrite implements CallTracker {
@@ -57,7 +57,7 @@ export class StartedWrite implements CallTracker {
     const isSet = opcode === Opcode.SET;
     this.previous = previous;
     this.madeAs = sequence;
-    this.isBlind = isBlind({ opcode, flags: signature & 0xff, answer: signature >> 24 });
+    this.isBlind = isBlind({ opcode, flags: signature & 0xff, resultKind: signature >> 24 });
     this.mayBeSuperseded = this.isBlind && (isSet || previous?.mayBeSuperseded === true);
     this.result = isSet ? undefined : previous?.result === undefined;
     this.position = ++writes.positions;
@@ -189,7 +189,8 @@ export abstract class StartedWrites {
       // The further steps of a delete do not change its key.
       if (call.opcode !== Opcode.DELETE) this.disturb();
       ended.endWith(value);
-    } else this.end(ended, ended.isBlind || call.answer === AnswerKind.DONE || (value ?? false) !== false, undefined);
+    } else
+      this.end(ended, ended.isBlind || call.resultKind === ResultKind.DONE || (value ?? false) !== false, undefined);
     return value;
   }
 
@@ -238,10 +239,10 @@ export abstract class StartedWrites {
     let other = this.first as StartedWrite;
     while (other !== write && !other.isRefused) other = other.next as StartedWrite;
     if (other === write) return write;
-    const [answered, refused] = [write.call as Call, other.call as Call];
-    answered.swapCallers(refused);
+    const [responded, refused] = [write.call as Call, other.call as Call];
+    responded.swapCallers(refused);
     Object.assign(write, { call: refused, state: other.state, resume: other.resume });
-    other.attach(answered);
+    other.attach(responded);
     return other;
   }
 }

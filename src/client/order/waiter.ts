@@ -39,7 +39,7 @@ export function lateError(request: Pick<Draft, 'opcode' | 'key'>, code: HengeErr
   return requestError(new HengeError(code, message), request, undefined);
 }
 
-export function unansweredError(draft: Draft): Error {
+export function noResponseError(draft: Draft): Error {
   const error = new HengeError('DEADLINE', 'no answer came within the deadline', {
     maybeApplied: isWrite(draft.opcode),
   });

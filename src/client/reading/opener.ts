@@ -10,8 +10,8 @@ import { AsyncResource } from 'node:async_hooks';
 import { Encoding, type MissCause, Opcode, Purpose, RequestFlag } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import type { Entry, Lease } from '../calls/answer.js';
-import { AnswerKind, type Decoder, Draft, type Found, type Reading } from '../calls/call.js';
+import { type Decoder, Draft, type Found, type Reading, ResultKind } from '../calls/call.js';
+import type { Entry, Lease } from '../calls/response.js';
 import type { Classes } from '../codec/classes.js';
 import {
   decodeValue,
@@ -76,8 +76,8 @@ const DEAD: Freshness = { value: undefined, freshUntil: Number.NEGATIVE_INFINITY
 
 /** Reads of a large value that is replaced again and again, before the call is a miss. */
 const HEADS_MAX = 3;
-const IN_PLACE: ReadonlySet<AnswerKind> = new Set([AnswerKind.VALUE, AnswerKind.FRESHNESS]);
-const DECODED: ReadonlySet<AnswerKind> = new Set([AnswerKind.VALUE, AnswerKind.ENTRY, AnswerKind.FRESHNESS]);
+const IN_PLACE: ReadonlySet<ResultKind> = new Set([ResultKind.VALUE, ResultKind.FRESHNESS]);
+const DECODED: ReadonlySet<ResultKind> = new Set([ResultKind.VALUE, ResultKind.ENTRY, ResultKind.FRESHNESS]);
 
 export class Opener implements Decoder {
   constructor(
@@ -98,9 +98,9 @@ export class Opener implements Decoder {
     };
   }
 
-  opens(encoding: number, answer: AnswerKind): boolean {
+  opens(encoding: number, resultKind: ResultKind): boolean {
     if (encoding !== Encoding.FRESH_UNTIL) return isWrapped(encoding);
-    return answer === AnswerKind.FOUND || answer === AnswerKind.TTL;
+    return resultKind === ResultKind.FOUND || resultKind === ResultKind.TTL;
   }
 
   /** The key's item, with its version and at least its wrapper. */
@@ -113,7 +113,7 @@ export class Opener implements Decoder {
 
   /** Whether a read of this item would be a hit. Its wrapper is enough. */
   async isValue(item: Found, question: Question): Promise<boolean> {
-    return this.open(item, { ...question, answer: AnswerKind.FOUND, isOfItem: true }) as boolean;
+    return this.open(item, { ...question, resultKind: ResultKind.FOUND, isOfItem: true }) as boolean;
   }
 
   /** Whether a read of the key would be a hit. */
@@ -121,7 +121,7 @@ export class Opener implements Decoder {
     return (await this.read({
       ...question,
       flags: question.flags | WRAPPER_ONLY,
-      answer: AnswerKind.FOUND,
+      resultKind: ResultKind.FOUND,
     })) as boolean;
   }
 
@@ -133,7 +133,7 @@ export class Opener implements Decoder {
 
   /** The result of the read, or a promise of it. `found` is a Lease if the key is missing. */
   open(found: Found | Lease, reading: Opening): unknown {
-    if (!('bytes' in found)) return reading.answer === AnswerKind.FRESHNESS ? found : missOf(reading);
+    if (!('bytes' in found)) return reading.resultKind === ResultKind.FRESHNESS ? found : missOf(reading);
     const { known } = reading;
     const hasChanged = known !== undefined && known.version !== found.version;
     if ((reading.flags & RequestFlag.NO_VALUE) !== 0 && (hasChanged || lacksWrapper(found))) {
@@ -143,7 +143,7 @@ export class Opener implements Decoder {
     }
     if (found.encoding !== Encoding.TAGGED) {
       // As a miss, a Redis hash or sorted set would be replaced by getOrSet.
-      const isRefused = isRedisCollection(found.encoding) && DECODED.has(reading.answer);
+      const isRefused = isRedisCollection(found.encoding) && DECODED.has(reading.resultKind);
       return reading.given === undefined || isRefused ? this.#finish(found, reading) : this.#invalid(found, reading);
     }
     const { given } = reading;
@@ -154,9 +154,9 @@ export class Opener implements Decoder {
     const from = envelopeBytesOf(bytes);
     const verdict = judge(moment, this.#readsOf(tagging, reading));
     // Hot path: a plain value whose markers came with it is decoded in place.
-    if (verdict === 'fresh' && encoding < Encoding.FRESH_UNTIL && IN_PLACE.has(reading.answer)) {
+    if (verdict === 'fresh' && encoding < Encoding.FRESH_UNTIL && IN_PLACE.has(reading.resultKind)) {
       const value = decodeValue(encoding, bytes, from, bytes.length, this.classes);
-      if (reading.answer === AnswerKind.VALUE) return value;
+      if (reading.resultKind === ResultKind.VALUE) return value;
       return { value, freshUntil: Number.POSITIVE_INFINITY, plainBytes: bytes.length - from, tagging };
     }
     const inner = { encoding, bytes: bytes.subarray(from), version, ttlMs, isDegraded };
@@ -170,13 +170,13 @@ export class Opener implements Decoder {
   }
 
   /** The value as it is stored. */
-  fetch({ key, flags, purpose = Purpose.OWN, deadlineAt }: Omit<Reading, 'answer'>): Promise<Found | Lease> {
+  fetch({ key, flags, purpose = Purpose.OWN, deadlineAt }: Omit<Reading, 'resultKind'>): Promise<Found | Lease> {
     const draft = new Draft();
     draft.opcode = Opcode.GET;
     draft.key = key;
     draft.flags = flags;
     draft.encoding = purpose;
-    draft.answer = AnswerKind.FOUND_BYTES;
+    draft.resultKind = ResultKind.FOUND_BYTES;
     // This read must not be older than the response that led to it.
     draft.mayHedge = false;
     draft.deadlineMs = msLeft(this.fleet, deadlineAt);
@@ -195,9 +195,9 @@ export class Opener implements Decoder {
 
   #judged(verdict: Verdict, inner: Found, reading: Opening, tagging: Tagging): unknown {
     const isStale = verdict === 'stale';
-    const isWanted = isStale ? reading.mayBeStale || reading.answer === AnswerKind.FRESHNESS : verdict === 'fresh';
+    const isWanted = isStale ? reading.mayBeStale || reading.resultKind === ResultKind.FRESHNESS : verdict === 'fresh';
     if (isWanted) return this.#finish(inner, reading, tagging, isStale);
-    if (reading.answer !== AnswerKind.FRESHNESS) return this.#invalid(inner, reading);
+    if (reading.resultKind !== ResultKind.FRESHNESS) return this.#invalid(inner, reading);
     return { value: undefined, freshUntil: DEAD.freshUntil, invalidated: tagging } satisfies Judged;
   }
 
@@ -208,9 +208,9 @@ export class Opener implements Decoder {
 
   /** Reports a miss, unless the node has seen that itself. */
   #takeBack(found: Found, reading: Opening, cause: MissCause): void {
-    const { purpose = Purpose.OWN, answer, isKept, onUnusable } = reading;
+    const { purpose = Purpose.OWN, resultKind, isKept, onUnusable } = reading;
     onUnusable?.(cause);
-    if (onUnusable !== undefined || purpose === Purpose.OWN || answer === AnswerKind.FRESHNESS) return;
+    if (onUnusable !== undefined || purpose === Purpose.OWN || resultKind === ResultKind.FRESHNESS) return;
     if (isKept || purpose === Purpose.APP_STALE || !hasExpired(found))
       this.counts.unusable(reading, CORRECTIONS[cause]);
   }
@@ -223,26 +223,26 @@ export class Opener implements Decoder {
       const freshUntil = hasExpired(found) ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
       return entryOf({ value: reading.known.value, freshUntil, ...(tagging && { tagging }), isStale }, found, reading);
     }
-    const isValueless = reading.answer === AnswerKind.FOUND || reading.answer === AnswerKind.TTL;
+    const isValueless = reading.resultKind === ResultKind.FOUND || reading.resultKind === ResultKind.TTL;
     if (isValueless && !reading.mayBeStale && hasExpired(found)) return missOf(reading);
-    if (encoding === Encoding.CHUNKED && reading.answer !== AnswerKind.ENCODED && !reading.trustsChunks) {
+    if (encoding === Encoding.CHUNKED && reading.resultKind !== ResultKind.ENCODED && !reading.trustsChunks) {
       const checked = { ...reading, trustsChunks: true };
       return this.#join(found, reading, (whole) => this.#finish(whole, checked, tagging, isStale));
     }
-    switch (reading.answer) {
-      case AnswerKind.VALUE:
+    switch (reading.resultKind) {
+      case ResultKind.VALUE:
         return decodeValueSoon(encoding, bytes, 0, bytes.length, this.classes);
-      case AnswerKind.FOUND:
+      case ResultKind.FOUND:
         return true;
-      case AnswerKind.TTL:
+      case ResultKind.TTL:
         return found.ttlMs;
-      case AnswerKind.ENCODED:
+      case ResultKind.ENCODED:
         return found;
     }
     const resultOf = (decoded: Freshness): unknown => {
       const { value, freshUntil, plainBytes = bytes.length } = decoded;
       const judged = tagging === undefined ? decoded : { value, freshUntil, plainBytes, tagging, isStale };
-      return reading.answer === AnswerKind.FRESHNESS ? judged : entryOf(judged, found, reading);
+      return reading.resultKind === ResultKind.FRESHNESS ? judged : entryOf(judged, found, reading);
     };
     const decoded = decodeWithFreshnessSoon(encoding, bytes, this.classes);
     return 'then' in decoded ? decoded.then(resultOf) : resultOf(decoded);
@@ -254,14 +254,14 @@ export class Opener implements Decoder {
     if (lostHeads.length >= HEADS_MAX || lostHeads.some((lost) => lost.equals(head.bytes))) return missOf(reading);
     const deadlineMs = msLeft(this.fleet, reading.deadlineAt);
     const job = { key, deadlineMs, level: flags & RequestFlag.LEVEL_MASK };
-    if (DECODED.has(reading.answer)) {
+    if (DECODED.has(reading.resultKind)) {
       const whole = await this.large.join(job, head.bytes);
       if (whole !== undefined) return finish({ ...head, ...whole });
     } else if (await this.large.isWhole(job, decodeHead(head.bytes))) return finish(head);
     if (reading.isOfItem) return missOf(reading);
     const again = { ...reading, purpose: Purpose.OWN, deadlineAt: this.fleet.now + deadlineMs };
     const result = await this.read({ ...again, lostHeads: [...lostHeads, head.bytes] });
-    if (reading.answer === AnswerKind.FRESHNESS) return { ...(result as Judged), isBroken: true };
+    if (reading.resultKind === ResultKind.FRESHNESS) return { ...(result as Judged), isBroken: true };
     if (result === undefined) this.#takeBack(head, reading, 'evicted');
     return result;
   }
@@ -273,7 +273,7 @@ const lacksWrapper = ({ encoding, bytes }: Found): boolean => bytes.length === 0
 const mayHaveInstances = (encoding: number): boolean =>
   hasWrapper(encoding) || (encoding & Encoding.KIND_MASK) === Encoding.MARKED;
 
-export const askingOf = ({ flags, deadlineAt, isNear = false }: Omit<Opening, 'key' | 'answer'>): Asking => ({
+export const askingOf = ({ flags, deadlineAt, isNear = false }: Omit<Opening, 'key' | 'resultKind'>): Asking => ({
   level: flags & RequestFlag.LEVEL_MASK,
   deadlineAt,
   isNear,
@@ -289,9 +289,9 @@ function hasExpired(found: Found): boolean {
   }
 }
 
-function missOf({ answer }: Reading): unknown {
-  if (answer === AnswerKind.FRESHNESS) return DEAD;
-  return answer === AnswerKind.FOUND ? false : undefined;
+function missOf({ resultKind }: Reading): unknown {
+  if (resultKind === ResultKind.FRESHNESS) return DEAD;
+  return resultKind === ResultKind.FOUND ? false : undefined;
 }
 
 function entryOf(judged: Freshness, { version, ttlMs, isDegraded }: Found, reading: Opening): unknown {

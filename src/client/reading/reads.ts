@@ -3,9 +3,9 @@
 import { Purpose, RequestFlag } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
-import type { Kept, Lease } from '../calls/answer.js';
-import { AnswerKind, type Draft, type Found } from '../calls/call.js';
+import { type Draft, type Found, ResultKind } from '../calls/call.js';
 import type { ReadOptions } from '../calls/options.js';
+import type { Kept, Lease } from '../calls/response.js';
 import { isForNear, type Near } from '../near/near.js';
 import type { RequestParts, Requests } from '../requests/requests.js';
 import type { Fleet } from '../routing/fleet.js';
@@ -36,15 +36,15 @@ export class Reads {
   ) {}
 
   /** Reads a key for a caller who may name tags, or accept a stale value. */
-  get<T>(key: Key, flags: number, answer: AnswerKind, options: EntryOptions | undefined): Promise<T> {
-    const known = answer === AnswerKind.ENTRY ? options?.known : undefined;
+  get<T>(key: Key, flags: number, resultKind: ResultKind, options: EntryOptions | undefined): Promise<T> {
+    const known = resultKind === ResultKind.ENTRY ? options?.known : undefined;
     if (known) {
       const isWhole = known.version !== undefined && known.value !== undefined;
-      return this.open(key, isWhole ? flags | WRAPPER_ONLY : flags, answer, options);
+      return this.open(key, isWhole ? flags | WRAPPER_ONLY : flags, resultKind, options);
     }
     if (options?.tags !== undefined || options?.stale || onUnusableOf(options))
-      return this.open(key, flags, answer, options);
-    return this.requests.send(this.requests.read(key, flags, answer, options), options);
+      return this.open(key, flags, resultKind, options);
+    return this.requests.send(this.requests.read(key, flags, resultKind, options), options);
   }
 
   /**
@@ -54,7 +54,7 @@ export class Reads {
   open<T>(
     key: Key,
     flags: number,
-    answer: AnswerKind,
+    resultKind: ResultKind,
     options: EntryOptions | undefined,
     scope = this.prefix,
     note?: ReadNote,
@@ -62,18 +62,18 @@ export class Reads {
   ): Promise<T> {
     const signal = options?.signal;
     if (signal?.aborted) throw abortError(signal);
-    const draft = this.requests.read(key, flags, answer, options);
+    const draft = this.requests.read(key, flags, resultKind, options);
     const near = this.#nearFor(draft, options);
     const opening = this.#opening(draft, options, near !== undefined, scope, markers);
-    const known = answer === AnswerKind.ENTRY ? options?.known : undefined;
+    const known = resultKind === ResultKind.ENTRY ? options?.known : undefined;
     const reading = known ? this.parts.opener.withKnown(opening, scope, known) : opening;
     // A hit of getOrSet has been counted by Near.fresh.
-    const kept = near?.wrapped(draft.key, answer === AnswerKind.VALUE);
+    const kept = near?.wrapped(draft.key, resultKind === ResultKind.VALUE);
     if (kept) return this.#openKept(kept, reading, signal, note) as Promise<T>;
     const { bulk, deadlineMs } = draft;
     let found: Promise<Found | Lease>;
     if (near === undefined) {
-      draft.answer = AnswerKind.FOUND_BYTES;
+      draft.resultKind = ResultKind.FOUND_BYTES;
       found = this.requests.send(draft, undefined);
     } else found = near.read(draft.key, () => this.#ask(key, flags, options));
     const result = found.then((it) => {
@@ -89,7 +89,7 @@ export class Reads {
     const fullKey = joinKeys(this.prefix, key);
     if (!near.admits(fullKey)) return undefined;
     const open = (kept: Kept, isKept: boolean): unknown => {
-      const draft = this.requests.read(key, 0, AnswerKind.VALUE, options);
+      const draft = this.requests.read(key, 0, ResultKind.VALUE, options);
       const reading = this.#opening(draft, undefined, true, this.prefix);
       if (isKept) return this.#openKept(kept, reading, options?.signal, note);
       const result = Promise.resolve(this.parts.opener.open(kept, reading));
@@ -103,7 +103,7 @@ export class Reads {
   #openKept(kept: Kept, reading: Opening, signal: AbortSignal | undefined, note?: ReadNote): Promise<unknown> {
     const { opener, counts } = this.parts;
     const result = Promise.resolve(opener.open(kept, { ...reading, isKept: true })).then((value) => {
-      if (reading.answer === AnswerKind.FRESHNESS) return { ...(value as Judged), isKept: true };
+      if (reading.resultKind === ResultKind.FRESHNESS) return { ...(value as Judged), isKept: true };
       if (value !== undefined && reading.purpose !== Purpose.OWN) counts.nearHit(reading.key, note);
       return value;
     });
@@ -111,10 +111,12 @@ export class Reads {
   }
 
   /** The near cache, if it may answer the read. */
-  #nearFor({ key, answer }: Draft, options: ReadOptions | undefined): Near | undefined {
+  #nearFor({ key, resultKind }: Draft, options: ReadOptions | undefined): Near | undefined {
     const { near } = this.parts;
     if (near === undefined || !isForNear(options)) return undefined;
-    return answer === AnswerKind.FRESHNESS || (answer === AnswerKind.VALUE && near.admits(key)) ? near : undefined;
+    return resultKind === ResultKind.FRESHNESS || (resultKind === ResultKind.VALUE && near.admits(key))
+      ? near
+      : undefined;
   }
 
   /** What the opener must know of a drafted read. Begins to read the markers of the caller's tags. */
@@ -126,21 +128,32 @@ export class Reads {
     markers?: TagRead[],
   ): Opening {
     const { fleet, tags: client } = this.parts;
-    const { flags, answer, encoding: purpose } = draft;
+    const { flags, resultKind, encoding: purpose } = draft;
     const key = typeof draft.key === 'string' ? draft.key : Buffer.from(draft.key);
     const deadlineAt = fleet.now + draft.deadlineMs;
-    const mayBeStale = options?.stale === true && answer === AnswerKind.ENTRY;
+    const mayBeStale = options?.stale === true && resultKind === ResultKind.ENTRY;
     const onUnusable = onUnusableOf(options);
-    if (options?.tags === undefined) return { key, flags, answer, purpose, deadlineAt, isNear, mayBeStale, onUnusable };
+    if (options?.tags === undefined)
+      return { key, flags, resultKind, purpose, deadlineAt, isNear, mayBeStale, onUnusable };
     const tags = parseTags(options.tags);
     const reads = client.ask(scope, tags, askingOf({ flags, deadlineAt, isNear }), markers);
-    return { key, flags, answer, purpose, deadlineAt, isNear, mayBeStale, onUnusable, given: { scope, tags, reads } };
+    return {
+      key,
+      flags,
+      resultKind,
+      purpose,
+      deadlineAt,
+      isNear,
+      mayBeStale,
+      onUnusable,
+      given: { scope, tags, reads },
+    };
   }
 
   /** A read whose answer the near cache may keep. */
   #ask(key: Key, flags: number, options: ReadOptions | undefined): Promise<Kept | Lease> {
     return this.requests.send(
-      this.requests.read(key, flags | RequestFlag.WANT_META, AnswerKind.KEPT, options),
+      this.requests.read(key, flags | RequestFlag.WANT_META, ResultKind.KEPT, options),
       options,
     );
   }

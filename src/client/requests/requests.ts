@@ -7,7 +7,7 @@ import { Opcode, Purpose, RequestFlag } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
 import { backgroundOf, resultOf } from '../base/background.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
-import { AnswerKind, type Decoder, Draft } from '../calls/call.js';
+import { type Decoder, Draft, ResultKind } from '../calls/call.js';
 import {
   ackFlags,
   type CallDefaults,
@@ -84,12 +84,12 @@ export class Requests {
     return draft;
   }
 
-  read(key: Key, flags: number, answer: AnswerKind, options: CountedOptions | undefined): Draft {
-    const draft = this.#begin(Opcode.GET, key, options, answer === AnswerKind.ENTRY ? ENTRY_OPTIONS : GET_OPTIONS);
-    draft.answer = answer;
+  read(key: Key, flags: number, resultKind: ResultKind, options: CountedOptions | undefined): Draft {
+    const draft = this.#begin(Opcode.GET, key, options, resultKind === ResultKind.ENTRY ? ENTRY_OPTIONS : GET_OPTIONS);
+    draft.resultKind = resultKind;
     // The reads among the steps decide on a write, so they need the leader.
     draft.mayHedge = !this.#areSteps;
-    draft.encoding = purposeOf(flags, answer, options);
+    draft.encoding = purposeOf(flags, resultKind, options);
     draft.decoder = this.#opener.forCall();
     draft.flags = flags | readFlags(options?.read, this.#settings.readFlags);
     return draft;
@@ -136,7 +136,8 @@ export class Requests {
 }
 
 /** A read that wants no value is neither hit nor miss. getOrSet, which asks for the lease, judges staleness itself. */
-function purposeOf(flags: number, answer: AnswerKind, options: CountedOptions | undefined): number {
-  if (((flags & RequestFlag.NO_VALUE) !== 0 && answer !== AnswerKind.ENTRY) || options?.uncounted) return Purpose.OWN;
+function purposeOf(flags: number, resultKind: ResultKind, options: CountedOptions | undefined): number {
+  if (((flags & RequestFlag.NO_VALUE) !== 0 && resultKind !== ResultKind.ENTRY) || options?.uncounted)
+    return Purpose.OWN;
   return (flags & RequestFlag.LEASE) !== 0 || options?.stale ? Purpose.APP_STALE : Purpose.APP;
 }

@@ -163,7 +163,7 @@ export class Flow {
 
   #delivered({ call, sentAt, fetchesValue }: Ticket, bytes: number): void {
     if (fetchesValue || call.opcode === Opcode.SET) this.sizes.record(bytes);
-    this.bulk.answered++;
+    this.bulk.responses++;
     this.bulk.bytes += bytes;
     this.#deliveredBytes += bytes;
     if (this.waiting === 0 && this.#deliveredBytes < PROGRESS_BYTES) return;

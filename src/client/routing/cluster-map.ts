@@ -12,9 +12,9 @@ import { FAILOVER_MS_MIN, HANDED_SLOTS_BYTES, readHandedSlots, readResponse } fr
 import { NO_NODE, type Slot, slotOf } from '../../ring/index.js';
 import type { Deadlines } from '../base/deadlines.js';
 import { closedError, HengeError } from '../base/errors.js';
-import { unreachableError } from '../calls/answer.js';
 import type { Call } from '../calls/call.js';
 import type { Quota } from '../calls/copy-read.js';
+import { unreachableError } from '../calls/response.js';
 import { Entries } from '../connection/entries.js';
 import { Flusher } from '../connection/flusher.js';
 import { NodeLink } from '../connection/link.js';
@@ -318,7 +318,7 @@ export class ClusterMap {
     if (isFirst) for (const other of others) other?.expect();
     this.#look();
     this.events.up(link.address);
-    if (!link.forwarding.isThroughSeeds) this.#seeds.answered(link.address);
+    if (!link.forwarding.isThroughSeeds) this.#seeds.onResponse(link.address);
     const isSeed = link.memberName === undefined;
     if (isSeed) this.linkNamed(link.nodeName)?.offer(link.address);
     if (isSeed || (isFirst && this.#seeds.links.length > 0) || epoch > this.epoch) void this.refresher.refresh(link);

@@ -10,9 +10,9 @@
 
 import { Hint, type ResponseFrame } from '../../protocol/index.js';
 import { slotOf } from '../../ring/index.js';
-import { answerWith, copyAnswerOf, epochOf } from '../calls/answer.js';
 import { type Call, ReadFlag } from '../calls/call.js';
 import { CopyRead, type Quota } from '../calls/copy-read.js';
+import { copyResponseOf, epochOf, respondWith } from '../calls/response.js';
 import type { MishapKind } from '../calls/retry.js';
 import type { NodeLink } from '../connection/link.js';
 import type { ClusterMap } from './cluster-map.js';
@@ -72,17 +72,17 @@ export class Detours {
         return;
       }
       this.events.degraded(1 + (call.sharers?.length ?? 0));
-      answerWith(call, { ...read.newest, hints: read.newest.hints | Hint.DEGRADED });
+      respondWith(call, { ...read.newest, hints: read.newest.hints | Hint.DEGRADED });
     };
     const ask = (copy: NodeLink): void => {
-      const answered = (frame: ResponseFrame): void => {
+      const onResponse = (frame: ResponseFrame): void => {
         const epoch = epochOf(frame);
         if (epoch > epochKnown && !isOver) {
           isOver = true;
           if (!call.isSettled) this.events.short(call, { link: copy, epoch });
           return;
         }
-        read.answered(copy, copyAnswerOf(frame));
+        read.onResponse(copy, copyResponseOf(frame));
         advance();
       };
       const failed = (): void => {
@@ -91,7 +91,7 @@ export class Detours {
         advance();
       };
       counter ??= copy;
-      copy.pipeline.adopt(call.partFor(ReadFlag.DEGRADED, answered, failed, counter === copy));
+      copy.pipeline.adopt(call.partFor(ReadFlag.DEGRADED, onResponse, failed, counter === copy));
     };
     advance();
   }

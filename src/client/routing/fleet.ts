@@ -14,9 +14,7 @@ import { Deadlines } from '../base/deadlines.js';
 import { closedError, HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { clearInterval, setInterval, setTimeout, turns } from '../base/timers.js';
-import { deadlineError, errorOf, lostError, unsentError } from '../calls/answer.js';
 import {
-  AnswerKind,
   type Bulk,
   Call,
   Chunk,
@@ -25,9 +23,11 @@ import {
   ReadFlag,
   type Reject,
   type Resolve,
+  ResultKind,
 } from '../calls/call.js';
 import { HeldCalls } from '../calls/held.js';
 import { requestError } from '../calls/request-error.js';
+import { deadlineError, errorOf, lostError, unsentError } from '../calls/response.js';
 import { Budget, isBehind, type MishapKind, mishapOf, retryAfter, whyNotReady } from '../calls/retry.js';
 import { SharedReads } from '../calls/shared-reads.js';
 import { checkValue, roomFor, writeFrame } from '../connection/frame-writer.js';
@@ -363,7 +363,7 @@ export class Fleet {
    * one.
    */
   #issueRead(draft: Draft, slot: Slot, link: NodeLink, begun: Begun | undefined): Promise<unknown> {
-    const hedges = draft.mayHedge && draft.answer !== AnswerKind.LEASE ? this.#hedges : undefined;
+    const hedges = draft.mayHedge && draft.resultKind !== ResultKind.LEASE ? this.#hedges : undefined;
     if (hedges === undefined) return link.pipeline.append(draft, this.sharedReads, begun);
     const copy = (draft.flags & RequestFlag.LEASE) === 0 ? hedges.substituteFor(link, slot) : undefined;
     if (copy !== undefined) return this.#issueApart(draft, begun, (call) => hedges.divert(call, copy));

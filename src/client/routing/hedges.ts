@@ -11,8 +11,8 @@ import { Hint, type ResponseFrame } from '../../protocol/index.js';
 import type { Slot } from '../../ring/index.js';
 import { SWEEP_MS } from '../base/deadlines.js';
 import { setTimeout } from '../base/timers.js';
-import { answerWith, copyAnswerOf } from '../calls/answer.js';
 import { type Call, ReadFlag } from '../calls/call.js';
+import { copyResponseOf, respondWith } from '../calls/response.js';
 import { Budget } from '../calls/retry.js';
 import type { NodeLink } from '../connection/link.js';
 import { SLOW_MARGIN_MS } from '../connection/round-trip.js';
@@ -58,7 +58,7 @@ export class Hedges {
   /** Lets the copy answer a call that no pipeline has. */
   divert(call: Call, copy: NodeLink): void {
     const failed = (): void => this.toLeader(call);
-    copy.pipeline.adopt(call.partFor(ReadFlag.NEAREST, (frame) => answer(call, frame), failed, true));
+    copy.pipeline.adopt(call.partFor(ReadFlag.NEAREST, (frame) => respond(call, frame), failed, true));
   }
 
   /** Watches a call that was just handed to the link. */
@@ -84,12 +84,12 @@ export class Hedges {
     if (copy === undefined || !(link.isMuchSlowerThan(copy) || this.#budget.spend())) return false;
     // A failed hedge changes nothing: the first copy still has the call.
     const failed = (): void => undefined;
-    copy.pipeline.adopt(call.partFor(ReadFlag.NEAREST, (frame) => answer(call, frame), failed));
+    copy.pipeline.adopt(call.partFor(ReadFlag.NEAREST, (frame) => respond(call, frame), failed));
     return true;
   }
 }
 
-function answer(call: Call, frame: ResponseFrame): void {
-  if (call.isSettled || (call.wantsLease && copyAnswerOf(frame).isMiss)) return;
-  answerWith(call, { ...frame, hints: frame.hints | Hint.LACKING });
+function respond(call: Call, frame: ResponseFrame): void {
+  if (call.isSettled || (call.wantsLease && copyResponseOf(frame).isMiss)) return;
+  respondWith(call, { ...frame, hints: frame.hints | Hint.LACKING });
 }

@@ -24,8 +24,8 @@ interface Owner {
 
 async function askTopology(link: NodeLink): Promise<Topology> {
   const deadlineMs = Math.max(DEADLINE_MS, Math.ceil(ROUND_TRIPS * link.roundTrip.lastingMs));
-  const answer = (await link.pipeline.append(rawDraft(Opcode.TOPOLOGY, deadlineMs))) as ResponseFrame;
-  return parseTopology(answer.value.toString());
+  const response = (await link.pipeline.append(rawDraft(Opcode.TOPOLOGY, deadlineMs))) as ResponseFrame;
+  return parseTopology(response.value.toString());
 }
 
 export class Refresher {

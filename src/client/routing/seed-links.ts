@@ -12,7 +12,7 @@ export class SeedLinks {
   /** Links that belong to no member. */
   links: NodeLink[] = [];
   /** Seeds that have led to a node of the cluster. */
-  readonly #answered = new Set<string>();
+  readonly #responded = new Set<string>();
 
   constructor(
     private readonly addresses: readonly string[],
@@ -28,12 +28,12 @@ export class SeedLinks {
 
   /** Connects to the seeds that have never answered: one of them may lead to a member that is not reached otherwise. */
   search(present: readonly NodeLink[]): void {
-    const silent = this.addresses.filter((address) => !this.#answered.has(address));
+    const silent = this.addresses.filter((address) => !this.#responded.has(address));
     this.dial(present, silent);
   }
 
-  answered(address: string): void {
-    if (this.addresses.includes(address)) this.#answered.add(address);
+  onResponse(address: string): void {
+    if (this.addresses.includes(address)) this.#responded.add(address);
   }
 
   /** Removes and returns the links that are of no more use, given the links to the members. */
@@ -57,6 +57,6 @@ export class SeedLinks {
   /** Forgets all links, without closing them, and what they found. */
   reset(): void {
     this.links = [];
-    this.#answered.clear();
+    this.#responded.clear();
   }
 }

@@ -61,9 +61,9 @@ interface Standing {
 
 /** Pause between WATCH requests to a node, and their deadline. A dead connection is noticed after both. */
 const ASK_EVERY_MS = 500;
-const ANSWER_MS_MAX = 1_000;
+const RESPONSE_MS_MAX = 1_000;
 /** Longest time for which a watcher hears nothing from a healthy node. */
-export const SILENCE_MS_MAX = ASK_EVERY_MS + ANSWER_MS_MAX;
+export const SILENCE_MS_MAX = ASK_EVERY_MS + RESPONSE_MS_MAX;
 /** Bytes of an event before its key: kind, and length of the key. */
 const HEAD_BYTES = 3;
 /** The number in a frame with which an entry ends the watch. */
@@ -191,7 +191,7 @@ export class Watches implements Watchable {
     standing.isAsked = true;
     try {
       const prefixes = hasSharedBells(link) ? this.#list : this.#listWithoutSharedBell;
-      const draft = rawDraft(Opcode.WATCH, ANSWER_MS_MAX, prefixes);
+      const draft = rawDraft(Opcode.WATCH, RESPONSE_MS_MAX, prefixes);
       const { extras } = (await link.pipeline.append(draft)) as ResponseFrame;
       // The end of the watch may have come right behind this answer.
       if (standing.ends === ends) {

@@ -118,9 +118,9 @@ async function* stepsOf(fleet: Fleet, node: string, step: Step, fill: Fill): Asy
   let cursor = 0n;
   do {
     if (step.signal?.aborted) throw abortError(step.signal, false);
-    const answer = await askForStep(fleet, node, { ...step, opcode: Opcode.SCAN, cursor }, fill);
-    cursor = answer.extras.readBigUInt64LE(CURSOR_AT);
-    yield answer;
+    const response = await askForStep(fleet, node, { ...step, opcode: Opcode.SCAN, cursor }, fill);
+    cursor = response.extras.readBigUInt64LE(CURSOR_AT);
+    yield response;
   } while (cursor !== 0n);
 }
 
@@ -137,9 +137,9 @@ export async function askForStep(
   draft.key = prefix;
   draft.extrasView.setBigUint64(CURSOR_AT, cursor, true);
   fill(draft);
-  const answer = (await fleet.issueTo(node, draft)) as ResponseFrame | undefined;
-  if (answer === undefined) throw new HengeError('PROTOCOL', `node '${node}' gave no answer to a step of a walk`);
-  return answer;
+  const response = (await fleet.issueTo(node, draft)) as ResponseFrame | undefined;
+  if (response === undefined) throw new HengeError('PROTOCOL', `node '${node}' gave no answer to a step of a walk`);
+  return response;
 }
 
 const foundKeyOf = (key: Buffer): FoundKey => (isUtf8(key) ? key.toString() : Buffer.from(key));

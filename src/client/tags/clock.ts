@@ -6,9 +6,9 @@
 import type { Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { turns } from '../base/timers.js';
-import { tokenOf } from '../calls/answer.js';
 import { ReadFlag } from '../calls/call.js';
 import type { AckLevel, StoreOptions } from '../calls/options.js';
+import { tokenOf } from '../calls/response.js';
 import type { MarkerStore } from './marker-store.js';
 import { ALWAYS, CLOCK_TTL_MS, clockKey, explained } from './markers.js';
 import { NEVER } from './options.js';

@@ -12,14 +12,14 @@ export class MarkerRead {
   error: unknown;
   refill: Refill | undefined;
   /** The marker is set in the first microtask after its response, so a value that came with it need not wait. */
-  readonly answered: Promise<void>;
+  readonly responded: Promise<void>;
   #refilled: Promise<void> | undefined;
 
   constructor(text: Promise<unknown>, beginRefill: () => Refill) {
     const fail = (error: unknown): void => {
       this.error = error;
     };
-    this.answered = text.then((found) => {
+    this.responded = text.then((found) => {
       this.marker = markerOf(found);
       if (this.marker !== undefined) return;
       this.refill = beginRefill();
@@ -31,7 +31,7 @@ export class MarkerRead {
 
   /** Resolves when `marker` or `error` is set. */
   async ended(): Promise<void> {
-    await this.answered;
+    await this.responded;
     await this.#refilled;
   }
 }
@@ -45,7 +45,7 @@ export const knownMarker = (marker: Marker): TagRead => ({
   marker,
   error: undefined,
   refill: undefined,
-  answered: DONE,
+  responded: DONE,
   ended: () => DONE,
 });
 
@@ -55,7 +55,7 @@ export function judge(moment: string, reads: readonly TagRead[]): Verdict | Prom
   if (verdict !== undefined) return verdict;
   // With several nodes a marker often comes a moment after its value.
   const open = reads.find(({ marker }) => marker === undefined) as TagRead;
-  return open.answered.then(() => verdictSoFar(moment, reads) ?? judgeLater(moment, reads));
+  return open.responded.then(() => verdictSoFar(moment, reads) ?? judgeLater(moment, reads));
 }
 
 function verdictSoFar(moment: string, reads: readonly TagRead[]): Verdict | undefined {
@@ -72,7 +72,7 @@ function verdictSoFar(moment: string, reads: readonly TagRead[]): Verdict | unde
 
 /** The round trips of a read. After any of them a value may be known to be dead. */
 const STEPS: readonly ((read: TagRead) => Promise<unknown> | undefined)[] = [
-  (read) => read.answered,
+  (read) => read.responded,
   (read) => read.refill?.probed,
   (read) => read.ended(),
 ];

@@ -4,10 +4,10 @@ import { Encoding, Opcode, Purpose, RequestFlag, type Version } from '../../prot
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { setTimeout } from '../base/timers.js';
-import type { Entry, Kept, Lease } from '../calls/answer.js';
-import { AnswerKind, copyOfDraft, Draft, type Found, ReadFlag } from '../calls/call.js';
+import { copyOfDraft, Draft, type Found, ReadFlag, ResultKind } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
 import { ackFlags, localFlag, type StoreOptions, type WriteOptions } from '../calls/options.js';
+import type { Entry, Kept, Lease } from '../calls/response.js';
 import type { Near } from '../near/near.js';
 import type { Fleet } from '../routing/fleet.js';
 import { type Copies, copiesOf } from '../routing/quorum.js';
@@ -37,27 +37,27 @@ export class MarkerStore {
   }
 
   text(key: string, level: number, deadlineAt: number): Promise<unknown> {
-    return this.#send(this.#begin(Opcode.GET, key, level, AnswerKind.VALUE), deadlineAt);
+    return this.#send(this.#begin(Opcode.GET, key, level, ResultKind.VALUE), deadlineAt);
   }
 
   kept(key: string, deadlineAt: number): Promise<Kept | Lease> {
-    return this.#send(this.#begin(Opcode.GET, key, RequestFlag.WANT_META, AnswerKind.KEPT), deadlineAt);
+    return this.#send(this.#begin(Opcode.GET, key, RequestFlag.WANT_META, ResultKind.KEPT), deadlineAt);
   }
 
   entry(key: string, level: number, deadlineAt: number): Promise<Entry<unknown> | undefined> {
-    return this.#send(this.#begin(Opcode.GET, key, level | RequestFlag.WANT_META, AnswerKind.ENTRY), deadlineAt);
+    return this.#send(this.#begin(Opcode.GET, key, level | RequestFlag.WANT_META, ResultKind.ENTRY), deadlineAt);
   }
 
   /** The item as its leader has it, or the fill lease of a missing one. */
   leased(key: string, deadlineAt: number): Promise<Found | Lease> {
     const flags = RequestFlag.LEASE | RequestFlag.WANT_META;
-    return this.#send(this.#begin(Opcode.GET, key, flags, AnswerKind.FOUND_BYTES), deadlineAt);
+    return this.#send(this.#begin(Opcode.GET, key, flags, ResultKind.FOUND_BYTES), deadlineAt);
   }
 
   /** Resolves to the new version; to undefined if a condition did not hold. */
   set(key: string, text: string, options: StoreOptions, deadlineAt: number): Promise<Version | undefined> {
     const flags = ackFlags(options.ack, 0) | localFlag(Opcode.SET, options.local);
-    const draft = this.#begin(Opcode.SET, key, flags | RequestFlag.WANT_META, AnswerKind.STORED);
+    const draft = this.#begin(Opcode.SET, key, flags | RequestFlag.WANT_META, ResultKind.STORED);
     draft.extrasBytes = 8;
     putSetOptions(draft, options, 0);
     draft.encoding = Encoding.UTF8;
@@ -67,15 +67,15 @@ export class MarkerStore {
 
   delete(key: string, { ack, local }: WriteOptions, deadlineAt: number): Promise<boolean> {
     const flags = ackFlags(ack, 0) | localFlag(Opcode.DELETE, local);
-    return this.#send(this.#begin(Opcode.DELETE, key, flags, AnswerKind.FOUND), deadlineAt);
+    return this.#send(this.#begin(Opcode.DELETE, key, flags, ResultKind.FOUND), deadlineAt);
   }
 
-  #begin(opcode: number, key: string, flags: number, answer: AnswerKind): Draft {
+  #begin(opcode: number, key: string, flags: number, resultKind: ResultKind): Draft {
     const draft = this.#draft;
     draft.opcode = opcode;
     draft.key = key;
     draft.flags = flags;
-    draft.answer = answer;
+    draft.resultKind = resultKind;
     draft.extrasBytes = 0;
     draft.encoding = opcode === Opcode.GET ? Purpose.OWN : 0;
     draft.value = undefined;

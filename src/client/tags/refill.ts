@@ -15,7 +15,7 @@
  */
 
 import { Encoding, type Version } from '../../protocol/index.js';
-import { tokenOf } from '../calls/answer.js';
+import { tokenOf } from '../calls/response.js';
 import type { Clock } from './clock.js';
 import type { MarkerStore } from './marker-store.js';
 import { ALWAYS, CLOCK_TTL_MS, groupKey, type Marker, markerOf, TAG_TTL_MS, tagKey } from './markers.js';

@@ -48,7 +48,7 @@ export class KeyHistory implements Listener {
   }
 
   /** Takes the value of an OPERATE. Undefined: it is another question. */
-  answer(question: Buffer): Reply | undefined {
+  respond(question: Buffer): Reply | undefined {
     const { kind, keys } = JSON.parse(question.toString()) as { kind?: string; keys: string[] };
     if (kind !== 'explain') return undefined;
     const facts = keys.map((key) => this.#factsOf(Buffer.from(key, 'base64').toString('latin1')));

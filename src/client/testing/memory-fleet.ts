@@ -5,9 +5,9 @@
 
 import { isWrite, Opcode, readRequest } from '../../protocol/index.js';
 import { closedError, HengeError, type HengeErrorCode } from '../base/errors.js';
-import { answerWith } from '../calls/answer.js';
 import { Call, Chunk, type Draft } from '../calls/call.js';
 import { requestError } from '../calls/request-error.js';
+import { respondWith } from '../calls/response.js';
 import { roomFor, writeFrame } from '../connection/frame-writer.js';
 import { type LockEnvironment, realEnvironment } from '../locks/environment.js';
 import { LOCK_MARK } from '../locks/store.js';
@@ -131,8 +131,8 @@ export class MemoryFleet extends Fleet {
       const call = new Call(draft, this.now + draft.deadlineMs, chunk, resolve, reject);
       const request = readRequest(chunk.bytes, 0);
       this.#isForLock = request.key.includes(LOCK_MARK);
-      const facts = request.opcode === Opcode.OPERATE ? this.#history.answer(request.value) : undefined;
-      answerWith(call, { ...(facts ?? this.#node.run(request)), id: 1 });
+      const facts = request.opcode === Opcode.OPERATE ? this.#history.respond(request.value) : undefined;
+      respondWith(call, { ...(facts ?? this.#node.run(request)), id: 1 });
     });
   }
 

@@ -74,12 +74,12 @@ export class MemoryNode {
   ) {}
 
   run(frame: RequestFrame): Reply {
-    const answer = this.#answers[frame.opcode];
-    if (answer !== undefined) return answer(frame);
+    const handler = this.#handlers[frame.opcode];
+    if (handler !== undefined) return handler(frame);
     return { status: Status.REFUSED, value: Buffer.from('the in-memory node does not support this request') };
   }
 
-  readonly #answers: Readonly<Record<number, Handler>> = {
+  readonly #handlers: Readonly<Record<number, Handler>> = {
     [Opcode.GET]: (frame) => this.#get(frame),
     [Opcode.SET]: (frame) => this.#set(frame),
     [Opcode.DELETE]: (frame) => this.#delete(frame),
@@ -320,7 +320,7 @@ export class MemoryNode {
 
   /** As on a real node, the first step ends all keys but those of locks, and the others free their memory. */
   #clear({ key, extras }: RequestFrame): Reply {
-    const [prefix, now, answer] = [idOf(key), this.now(), Buffer.alloc(20)];
+    const [prefix, now, response] = [idOf(key), this.now(), Buffer.alloc(20)];
     if (extras.readBigUInt64LE(0) === 0n) {
       this.#clears.set(prefix, this.#time);
       for (const id of this.#tokens.keys()) if (id.startsWith(prefix)) this.#tokens.delete(id);
@@ -335,10 +335,10 @@ export class MemoryNode {
     }
     if (removed < REMOVALS_MAX) this.#clears.delete(prefix);
     else this.#clearedAt = now;
-    answer[0] = Number(extras.readBigUInt64LE(0) === 0n || this.#clears.has(prefix));
-    answer.writeBigUInt64LE(this.#time, 8);
-    answer.writeUInt32LE(count, 16);
-    return { status: Status.OK, extras: answer };
+    response[0] = Number(extras.readBigUInt64LE(0) === 0n || this.#clears.has(prefix));
+    response.writeBigUInt64LE(this.#time, 8);
+    response.writeUInt32LE(count, 16);
+    return { status: Status.OK, extras: response };
   }
 
   #expiryOf(extras: Buffer, at: number): number {

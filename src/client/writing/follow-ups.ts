@@ -13,7 +13,7 @@
 import { Encoding, IF_UNWRAPPED_AT, Opcode, RequestFlag, readVersion } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { AnswerKind, type Call, Draft, type Found, ReadFlag } from '../calls/call.js';
+import { type Call, Draft, type Found, ReadFlag, ResultKind } from '../calls/call.js';
 import { putVersion } from '../calls/extras.js';
 import { headIn, type Job } from '../large/chunks.js';
 import { jobOf, type LargeValues } from '../large/large-values.js';
@@ -98,7 +98,7 @@ export class FollowUps {
   /** Other regions hear of the write that follows, and not of this. */
   async #remove(write: Write, item: Found): Promise<void> {
     const job = jobOf(write.draft);
-    const draft = Object.assign(new Draft(), { opcode: Opcode.DELETE, key: write.key, answer: AnswerKind.FOUND });
+    const draft = Object.assign(new Draft(), { opcode: Opcode.DELETE, key: write.key, resultKind: ResultKind.FOUND });
     draft.flags = job.level | RequestFlag.LOCAL;
     putVersion(draft, item.version);
     const isRemoved = await this.#send(draft, write).catch((error) => Promise.reject(reported(error, false)));
@@ -116,7 +116,7 @@ export class FollowUps {
     const { draft, met } = write;
     if (!(await this.#wasValue(write, met))) {
       draft.flags &= ~RequestFlag.KEEP_TTL;
-      draft.answer = AnswerKind.STORED;
+      draft.resultKind = ResultKind.STORED;
       putVersion(draft, readVersion(write.meta, 0));
       await this.#send(draft, write).catch((error) => Promise.reject(reported(error, true)));
     }
@@ -130,7 +130,7 @@ export class FollowUps {
     try {
       const met = write.met ?? (await opener.wrapperOf({ key, flags: 0, deadlineAt }).catch(ignoreUnreadable));
       const head = met && headIn(met);
-      const isOfItem = draft.answer === AnswerKind.STORED;
+      const isOfItem = draft.resultKind === ResultKind.STORED;
       const [isWhole, isValid] = await Promise.all([
         head === undefined || large.followTouch(jobOf(draft), head, Number(draft.extras.readBigUInt64LE(0))),
         isOfItem || this.#wasValue(write, met, { trustsChunks: true }),

@@ -14,9 +14,9 @@ import {
   readResponse,
   Status,
 } from '../../protocol/index.js';
-import { errorOf } from '../calls/answer.js';
 import { type Call, Draft, type Sequel } from '../calls/call.js';
 import { requestError } from '../calls/request-error.js';
+import { errorOf } from '../calls/response.js';
 import { hasWrapper } from '../codec/codec.js';
 import type { Writer } from '../order/key-queue.js';
 import { type FollowUpParts, FollowUps, type Write } from './follow-ups.js';
@@ -123,9 +123,9 @@ class Attempt implements Sequel {
 }
 
 /** A copy of the call's request. */
-function draftOf({ chunk, start, answer }: Call): Draft {
+function draftOf({ chunk, start, resultKind }: Call): Draft {
   const { opcode, flags, encoding, deadlineMs, extras, key, value } = readRequest(chunk.bytes, start);
-  const draft = Object.assign(new Draft(), { opcode, flags, encoding, deadlineMs, answer });
+  const draft = Object.assign(new Draft(), { opcode, flags, encoding, deadlineMs, resultKind });
   draft.key = Buffer.from(key);
   draft.value = Buffer.from(value);
   draft.extrasBytes = extras.copy(draft.extras);

@@ -9,7 +9,7 @@ import type { MemberRecord, TopologyView } from '../records.js';
 import type { Guard, RecordKey, RegistryRecord, Revision } from '../registry.js';
 
 /** A worker's answer to a probe of its node. */
-export const ProbeAnswer = z.object({
+export const ProbeResponse = z.object({
   incarnation: z.string(),
   epoch: z.number(),
   isFenced: z.boolean(),
@@ -20,7 +20,7 @@ export const ProbeAnswer = z.object({
 });
 
 /** `refused`: nothing listens at the address, or a firewall rejects the connection. Silence proves nothing. */
-export type ProbeResult = Readonly<z.infer<typeof ProbeAnswer>> | 'refused' | 'silent';
+export type ProbeResult = Readonly<z.infer<typeof ProbeResponse>> | 'refused' | 'silent';
 
 export interface ControlLease {
   /** As `Lease.hold`; undefined when the registry did not answer. */

@@ -331,19 +331,19 @@ export class Member {
     });
   }
 
-  /** If `answered` returns false, the next attempt comes after a pause. */
+  /** If `onResponse` returns false, the next attempt comes after a pause. */
   #hold(
     lease: ControlLease,
     key: RecordKey,
     value: Parameters<ControlLease['hold']>[1],
-    answered: (isHeld: boolean | undefined) => boolean,
+    onResponse: (isHeld: boolean | undefined) => boolean,
   ): void {
     this.#isAsking = true;
     lease.hold(key, value, (isHeld) => {
       // An answer that comes after the lease has ended says nothing about the next lease.
       if (this.#lease !== lease) return;
       this.#isAsking = false;
-      if (answered(isHeld)) this.step();
+      if (onResponse(isHeld)) this.step();
       else this.#retryLater();
     });
   }

@@ -31,11 +31,11 @@ const rounded = (ms: number): number => Math.round(ms * 100) / 100;
 
 export class LinkMeter {
   /** For how long the peer has answered nothing, and sent nothing. Both count from the first time that it did. */
-  unansweredMs = 0;
+  noResponseMs = 0;
   unheardMs = 0;
-  readonly #answers = new Silence();
+  readonly #responses = new Silence();
   readonly #bytes = new Silence();
-  #answeredAtMs = 0;
+  #respondedAtMs = 0;
   #firstHeardAtMs: number | undefined;
   #last: LinkReading | undefined;
   #lookedAtMs: number | undefined;
@@ -48,30 +48,31 @@ export class LinkMeter {
   look(reading: LinkReading, heardAtMs: number, nowMs: number): void {
     const last = this.#last?.connection === reading.connection ? this.#last : undefined;
     this.#last = reading;
-    if (reading.answers > (last?.answers ?? 0)) this.#answeredAtMs = nowMs;
+    if (reading.responses > (last?.responses ?? 0)) this.#respondedAtMs = nowMs;
     if (reading.roundTrips > (last?.roundTrips ?? 0)) this.#smooth(reading.roundTripMs);
-    if (this.#answeredAtMs > 0) this.unansweredMs = this.#answers.look(this.#answeredAtMs, nowMs);
+    if (this.#respondedAtMs > 0) this.noResponseMs = this.#responses.look(this.#respondedAtMs, nowMs);
     this.#firstHeardAtMs ??= heardAtMs;
-    if (this.#answeredAtMs > 0 || heardAtMs > this.#firstHeardAtMs) this.unheardMs = this.#bytes.look(heardAtMs, nowMs);
+    if (this.#respondedAtMs > 0 || heardAtMs > this.#firstHeardAtMs)
+      this.unheardMs = this.#bytes.look(heardAtMs, nowMs);
     // A slot that must be sent whole is owed since time 0, so the lag grows no faster than the clock.
     this.#lagMs = Math.min(reading.owedMs, this.#lagMs + nowMs - (this.#lookedAtMs ?? nowMs));
     this.#lookedAtMs = nowMs;
     // A peer that stands still gives no samples, so one stall is not slowness, however long it is.
-    if (reading.roundTrips === 0 || Math.min(this.unansweredMs, this.unheardMs) > 0) return;
+    if (reading.roundTrips === 0 || Math.min(this.noResponseMs, this.unheardMs) > 0) return;
     this.#samples = [...this.#samples, Math.max(reading.roundTripMs, reading.waitedMs)].slice(-SAMPLES);
   }
 
   health(peer: string, silenceMs: number): LinkHealth {
     const lasting = this.#samples.toSorted((a, b) => b - a)[SAMPLES_REACHING - 1] ?? 0;
     const delayMs = rounded(Math.min(lasting, Math.max(0, ...this.#samples.slice(-SAMPLES_CLEARING))));
-    const answering = delayMs >= SLOW_MS ? 'slow' : 'well';
-    const isSilent = this.unansweredMs >= silenceMs;
+    const responding = delayMs >= SLOW_MS ? 'slow' : 'well';
+    const isSilent = this.noResponseMs >= silenceMs;
     const [newest = 0, before = 0] = this.#samples.toReversed();
     const waitMs = Math.max(this.#last?.waitedMs ?? 0, Math.min(newest, before));
     const shownMs = Math.max(this.#smoothedMs ?? 0, waitMs >= SLOW_MS ? waitMs : 0);
     return {
       peer,
-      state: isSilent ? 'silent' : answering,
+      state: isSilent ? 'silent' : responding,
       roundTripMs: isSilent || this.#smoothedMs === undefined ? null : rounded(shownMs),
       rtoMs: rounded((this.#smoothedMs ?? 0) + 4 * this.#variationMs),
       lagMs: Math.round(this.#lagMs),

@@ -10,7 +10,7 @@
 import { Feature, responseFrame, Status, textFrame } from '../../protocol/index.js';
 import type { ControlFrame, SlotBits } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
-import { type Answer, epochFrame, epochOf, staleAnswer } from './peer-frames.js';
+import { epochFrame, epochOf, type PeerResponse, staleResponse } from './peer-frames.js';
 import type { PeerLink } from './peers.js';
 import { segmentMask } from './slot-bits.js';
 
@@ -23,7 +23,7 @@ const REQUEST_MS = 10;
 const REQUESTS_MAX = 8;
 /** A segment and the mask of its slots to count, as two u16. */
 const PAIR_BYTES = 4;
-const ANSWER_BYTES = 12;
+const RESPONSE_BYTES = 12;
 /** The value of an answer: u64 free bytes, u32 most segments for one request. Older releases send none. */
 const CAPACITY_BYTES = 12;
 /** A store with less than this share of its memory free or dead is full, and evicts with good reason. */
@@ -47,8 +47,8 @@ interface SentLeg {
 }
 
 /** Answers CENSUS. */
-export function answerCensus({ arena, native }: WorkerEnv, { requestId: id, extras, value }: ControlFrame): Buffer {
-  if (epochOf(extras) !== arena.epoch()) return staleAnswer(id, arena.epoch());
+export function respondToCensus({ arena, native }: WorkerEnv, { requestId: id, extras, value }: ControlFrame): Buffer {
+  if (epochOf(extras) !== arena.epoch()) return staleResponse(id, arena.epoch());
   const segments = Math.max(SEGMENTS_MIN, arena.slots / arena.slotsPerSegment);
   if (value.length % PAIR_BYTES !== 0 || value.length > segments * PAIR_BYTES)
     return textFrame(Status.REFUSED, id, `CENSUS takes up to ${segments} pairs of a segment and a mask`);
@@ -56,14 +56,14 @@ export function answerCensus({ arena, native }: WorkerEnv, { requestId: id, extr
   for (let at = 0; at < value.length; at += PAIR_BYTES)
     records += native.recordsIn(value.readUInt16LE(at), value.readUInt16LE(at + 2));
   const { expirations, memory, memoryLimit } = arena.stats();
-  const answer = Buffer.alloc(ANSWER_BYTES);
-  answer.writeUInt32LE(records % U32_VALUES, 0);
-  answer.writeUInt32LE((expirations + native.expiredTombstones() + native.discardedByClears()) % U32_VALUES, 4);
-  answer[8] = Number(memory.free + memory.dead < memoryLimit * FREE_SHARE_MIN);
+  const response = Buffer.alloc(RESPONSE_BYTES);
+  response.writeUInt32LE(records % U32_VALUES, 0);
+  response.writeUInt32LE((expirations + native.expiredTombstones() + native.discardedByClears()) % U32_VALUES, 4);
+  response[8] = Number(memory.free + memory.dead < memoryLimit * FREE_SHARE_MIN);
   const capacity = Buffer.alloc(CAPACITY_BYTES);
   capacity.writeBigUInt64LE(BigInt(memory.free), 0);
   capacity.writeUInt32LE(Math.floor(segments * Math.min(1, INDEX_BYTES_PER_REQUEST / memory.index)), 8);
-  return responseFrame({ status: Status.OK, id, extras: answer, value: capacity });
+  return responseFrame({ status: Status.OK, id, extras: response, value: capacity });
 }
 
 /** The check of one leg. Create it before the leg's first batch is sent. */
@@ -87,11 +87,11 @@ export class Census {
       onRoom(0);
       return;
     }
-    this.#ask(Buffer.alloc(0), (answer) => {
-      if (isCount(answer)) this.#expirationsBefore = answer.extras.readUInt32LE(4);
-      if (hasCapacity(answer)) this.#segmentsPerRequest = Math.max(SEGMENTS_MIN, answer.value.readUInt32LE(8));
-      if (answer.status === Status.STALE) onRoom(undefined);
-      else onRoom(hasCapacity(answer) ? Number(answer.value.readBigUInt64LE(0)) : 0);
+    this.#ask(Buffer.alloc(0), (response) => {
+      if (isCount(response)) this.#expirationsBefore = response.extras.readUInt32LE(4);
+      if (hasCapacity(response)) this.#segmentsPerRequest = Math.max(SEGMENTS_MIN, response.value.readUInt32LE(8));
+      if (response.status === Status.STALE) onRoom(undefined);
+      else onRoom(hasCapacity(response) ? Number(response.value.readBigUInt64LE(0)) : 0);
     });
   }
 
@@ -112,19 +112,19 @@ export class Census {
     const requestBytes = this.#segmentsPerRequest * PAIR_BYTES;
     const requests = Math.min(this.#requestsAtOnce, Math.ceil(pairs.length / requestBytes));
     const rest = pairs.subarray(requests * requestBytes);
-    const answers: Answer[] = [];
-    const onAnswer = (last: Answer): void => {
-      if (answers.push(last) < requests) return;
-      if (!answers.every(isCount) || this.#expirationsBefore === undefined) {
+    const responses: PeerResponse[] = [];
+    const onResponse = (last: PeerResponse): void => {
+      if (responses.push(last) < requests) return;
+      if (!responses.every(isCount) || this.#expirationsBefore === undefined) {
         onEnd(undefined);
         return;
       }
-      const left = answers.reduce((sum, { extras }) => sum - extras.readUInt32LE(0), unseen);
+      const left = responses.reduce((sum, { extras }) => sum - extras.readUInt32LE(0), unseen);
       const expired = (last.extras.readUInt32LE(4) - this.#expirationsBefore) >>> 0;
       if (rest.length > 0) this.#count(rest, left, onEnd);
       else onEnd({ missing: Math.max(0, left - expired), isFull: last.extras[8] !== 0 });
     };
-    for (let i = 0; i < requests; i++) this.#ask(pairs.subarray(i * requestBytes, (i + 1) * requestBytes), onAnswer);
+    for (let i = 0; i < requests; i++) this.#ask(pairs.subarray(i * requestBytes, (i + 1) * requestBytes), onResponse);
   }
 
   #pairsOf(slots: SlotBits): Buffer {
@@ -138,10 +138,10 @@ export class Census {
     return pairs.subarray(0, at);
   }
 
-  #ask(pairs: Buffer, onAnswer: (answer: Answer) => void): void {
-    this.link.send(epochFrame('CENSUS', this.epoch, pairs), onAnswer);
+  #ask(pairs: Buffer, onResponse: (response: PeerResponse) => void): void {
+    this.link.send(epochFrame('CENSUS', this.epoch, pairs), onResponse);
   }
 }
 
-const isCount = ({ status, extras }: Answer): boolean => status === Status.OK && extras.length === ANSWER_BYTES;
-const hasCapacity = (answer: Answer): boolean => isCount(answer) && answer.value.length >= CAPACITY_BYTES;
+const isCount = ({ status, extras }: PeerResponse): boolean => status === Status.OK && extras.length === RESPONSE_BYTES;
+const hasCapacity = (response: PeerResponse): boolean => isCount(response) && response.value.length >= CAPACITY_BYTES;

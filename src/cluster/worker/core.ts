@@ -14,7 +14,7 @@
 import { Opcode, Status, textFrame } from '../../protocol/index.js';
 import type { ControlFrame, FeedDial } from '../../store/index.js';
 import type { TopologyView } from '../records.js';
-import { answerCensus } from './census.js';
+import { respondToCensus } from './census.js';
 import { Clocks } from './clocks.js';
 import { logForfeit } from './drops.js';
 import { ForwardingEntry } from './entry.js';
@@ -170,7 +170,7 @@ export class WorkerCore {
       case Opcode.DIGESTS:
         return this.#steward.digests.receive(frame);
       case Opcode.CENSUS:
-        return answerCensus(this.env, frame);
+        return respondToCensus(this.env, frame);
       case Opcode.PROBE:
         return this.#probed(id);
       default:
@@ -184,17 +184,17 @@ export class WorkerCore {
   }
 
   /** Answers to our requests have come, or heartbeats with news. */
-  onAnswers(): void {
+  onResponses(): void {
     // Taken first and heard last, so that no answer of a peer's earlier incarnation is taken for one of its next.
     const news = this.env.native.takeHeartbeatNews();
-    this.#peers.takeAnswers();
+    this.#peers.takeResponses();
     if (news !== undefined) this.#heartbeats.hear(news);
     for (const number of this.#unmet) {
       if (this.#heartbeats.incarnationOf(number) === undefined) continue;
       this.#unmet.delete(number);
       this.#steward.met(number);
     }
-    this.#steward.onAnswers();
+    this.#steward.onResponses();
   }
 
   /** A peer's frames wait because they are of an epoch that is not known here yet. */

@@ -2,7 +2,7 @@
  * What a node says of its copy of a slot, and how that is read from a PULL's response. Responses of older releases are
  * converted here, so that failover.ts knows only one form.
  */
-import type { PullAnswer, PullRequest } from './peer-frames.js';
+import type { PullRequest, PullResponse } from './peer-frames.js';
 import { countSlots, hasSlot, slotsOf } from './slot-bits.js';
 
 /** native/store/coverage.h explains the first four. */
@@ -46,7 +46,7 @@ export const isOlderThan = ({ firstHeldIn, completeIn }: Coverage, epoch: number
  */
 export function readCopies(
   { epoch, slots }: Pick<PullRequest, 'epoch' | 'slots'>,
-  { coverage: bytes, slotsInSync }: Pick<PullAnswer, 'coverage' | 'slotsInSync'>,
+  { coverage: bytes, slotsInSync }: Pick<PullResponse, 'coverage' | 'slotsInSync'>,
 ): ReadonlyMap<number, Copy> {
   const sureAt = countSlots(slots) * COVERAGE_BYTES;
   const hasSure = bytes.length === sureAt + (sureAt / COVERAGE_BYTES) * SURE_BYTES;

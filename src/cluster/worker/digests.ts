@@ -15,7 +15,7 @@ import { Status, textFrame } from '../../protocol/index.js';
 import type { ControlFrame } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
 import type { Holdings } from './holdings.js';
-import { type Answer, epochFrame, epochOf, pullFrame, staleAnswer } from './peer-frames.js';
+import { epochFrame, epochOf, type PeerResponse, pullFrame, staleResponse } from './peer-frames.js';
 import type { Peers } from './peers.js';
 import { addSlot, bothBits, hasSlot, noSlots, withoutBits } from './slot-bits.js';
 import { differenceOf, higherFloor, readQuestion, readSums, type Sums, sumSlots, textOf } from './slot-sums.js';
@@ -83,7 +83,7 @@ export class Digests {
   /** Takes a peer's request for digests. Returns a refusal; undefined if the answer comes later. */
   receive({ requestId, nodeNumber, connection, extras, value }: ControlFrame): Buffer | undefined {
     const epoch = this.env.arena.epoch();
-    if (epochOf(extras) !== epoch) return staleAnswer(requestId, epoch);
+    if (epochOf(extras) !== epoch) return staleResponse(requestId, epoch);
     const texts = value.toString().split(',');
     const asked = texts.flatMap((text) => readQuestion(text, this.env.arena.slots) ?? []);
     if (texts.length > SLOTS_MAX || asked.length < texts.length)
@@ -96,8 +96,8 @@ export class Digests {
     this.#asking.add(nodeNumber);
     sumSlots(this.env, questions, (all) => {
       this.#asking.delete(nodeNumber);
-      const answers = all.map((sums) => (hasFloors ? textOf(sums) : `${sums.sum} ${sums.items}`));
-      this.env.native.answer(connection, textFrame(Status.OK, requestId, answers.join()));
+      const responses = all.map((sums) => (hasFloors ? textOf(sums) : `${sums.sum} ${sums.items}`));
+      this.env.native.respond(connection, textFrame(Status.OK, requestId, responses.join()));
     });
     return undefined;
   }
@@ -119,17 +119,17 @@ export class Digests {
     const text = questions.map(({ slot, floorEpoch, floorMs }) => `${slot} ${floorEpoch} ${floorMs}`).join();
     const { epoch } = survey.layout;
     this.#asked.add(number);
-    this.peers.ask(number, epochFrame('DIGESTS', epoch, Buffer.from(text)), (answer) => {
-      const theirs = this.#sumsIn(answer, slots);
+    this.peers.ask(number, epochFrame('DIGESTS', epoch, Buffer.from(text)), (response) => {
+      const theirs = this.#sumsIn(response, slots);
       sumSlots(this.env, theirs, (mine) => {
         this.#asked.delete(number);
-        if (answer.status === Status.OK && epoch === this.env.arena.epoch()) this.#judge(number, mine, theirs);
+        if (response.status === Status.OK && epoch === this.env.arena.epoch()) this.#judge(number, mine, theirs);
       });
     });
   }
 
   /** Leaves out slots that the peer could not sum. */
-  #sumsIn({ status, value }: Answer, slots: readonly number[]): readonly Sums[] {
+  #sumsIn({ status, value }: PeerResponse, slots: readonly number[]): readonly Sums[] {
     const texts = status === Status.OK ? value.toString().split(',') : [];
     return slots.flatMap((slot, at) => {
       const sums = readSums(texts[at] ?? '', this.env.arena.slots);

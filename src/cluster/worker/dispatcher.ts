@@ -7,7 +7,10 @@ import type { ControlFrame, NativeWorker } from '../../store/index.js';
 import type { WorkerCore } from './core.js';
 
 /** The methods of the worker's core (core.ts) that take news. */
-export type ClusterSide = Pick<WorkerCore, 'onControl' | 'onAnswers' | 'onBehind' | 'onDial' | 'lost' | 'inboundLost'>;
+export type ClusterSide = Pick<
+  WorkerCore,
+  'onControl' | 'onResponses' | 'onBehind' | 'onDial' | 'lost' | 'inboundLost'
+>;
 
 /** Answers the frames that do not concern copies, and forgets connections that have ended. */
 export interface ClientSide {
@@ -37,20 +40,20 @@ export class Dispatcher {
       if (isLink) this.cluster.lost(connection);
       else if (nodeNumber !== 0 && !isProbe) this.cluster.inboundLost(nodeNumber);
     }
-    for (const frame of frames) this.#answer(frame);
+    for (const frame of frames) this.#respond(frame);
     for (const { epoch, nodeNumber } of ahead) this.cluster.onBehind(epoch, nodeNumber);
     for (const dial of dials) this.cluster.onDial(dial);
-    this.cluster.onAnswers();
+    this.cluster.onResponses();
     return true;
   }
 
-  #answer(frame: ControlFrame): void {
+  #respond(frame: ControlFrame): void {
     if (frame.opcode < FIRST_PEER_OPCODE) {
       this.clients.onControl(frame);
       return;
     }
     if (frame.opcode === Opcode.PROBE) this.#probes.add(frame.connection);
-    const answer = this.cluster.onControl(frame);
-    if (answer !== undefined) this.native.answer(frame.connection, answer);
+    const response = this.cluster.onControl(frame);
+    if (response !== undefined) this.native.respond(frame.connection, response);
   }
 }

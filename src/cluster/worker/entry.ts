@@ -87,7 +87,7 @@ export class ForwardingEntry {
   /** Answers the requests that have nothing left to wait for. */
   review(): void {
     for (const [connection, request] of this.#waiting) {
-      if (!this.#mustWait(request)) this.#answer(connection, request);
+      if (!this.#mustWait(request)) this.#respond(connection, request);
     }
   }
 
@@ -98,18 +98,18 @@ export class ForwardingEntry {
       this.#whyNot(connection, client) ??
       (member === undefined && name !== '' ? `the cluster has no member ${JSON.stringify(name)}` : undefined);
     if (refusal !== undefined) {
-      this.env.native.answer(connection, textFrame(Status.REFUSED, id, refusal));
+      this.env.native.respond(connection, textFrame(Status.REFUSED, id, refusal));
       return;
     }
     this.forwarding.start();
     const request = { id, member, features: client.agreement?.features ?? 0 };
     if (!this.#mustWait(request)) {
-      this.#answer(connection, request);
+      this.#respond(connection, request);
       return;
     }
     this.#waiting.set(connection, request);
     this.env.later(WAIT_MS_MAX, () => {
-      if (this.#waiting.get(connection) === request) this.#answer(connection, request);
+      if (this.#waiting.get(connection) === request) this.#respond(connection, request);
     });
   }
 
@@ -126,18 +126,18 @@ export class ForwardingEntry {
     return needed.some(({ number }) => this.forwarding.reach(number) === 'pending');
   }
 
-  #answer(connection: number, { id, member, features }: Request): void {
+  #respond(connection: number, { id, member, features }: Request): void {
     this.#waiting.delete(connection);
     const target = member?.number ?? BY_KEY;
     const reach = target === BY_KEY || target === this.env.self.number ? 'connected' : this.forwarding.reach(target);
     if (reach !== 'connected') {
       const sentence = `cannot forward to ${member?.name}: ${WHY_UNREACHED[reach]}`;
-      this.env.native.answer(connection, textFrame(Status.NOT_READY, id, sentence));
+      this.env.native.respond(connection, textFrame(Status.NOT_READY, id, sentence));
       return;
     }
     this.#targets.set(connection, target);
     this.env.native.forward(connection, target, features);
-    this.env.native.answer(connection, responseFrame({ status: Status.OK, id }));
+    this.env.native.respond(connection, responseFrame({ status: Status.OK, id }));
   }
 }
 

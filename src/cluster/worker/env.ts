@@ -111,7 +111,7 @@ export interface WorkerEnv {
   report(report: ClusterReport): void;
   /** Sends a frame about handed-over slots to the clients of all workers of this node. It may be lost. */
   handedOver(frame: Buffer): void;
-  /** Makes the node's steward call onAnswers() soon. If that fails, its next tick does the work. */
+  /** Makes the node's steward call onResponses() soon. If that fails, its next tick does the work. */
   wakeSteward(): void;
   /** The core has adopted a topology that it learned from another node. */
   learned(view: TopologyView): void;

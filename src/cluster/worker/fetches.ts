@@ -10,7 +10,7 @@ import assert from 'node:assert';
 import { backoffMs } from '../../protocol/index.js';
 import type { SlotBits } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
-import { type PullAnswer, type PullRequest, pullFrame, readPullAnswer } from './peer-frames.js';
+import { type PullRequest, type PullResponse, pullFrame, readPullResponse } from './peer-frames.js';
 import type { Peers } from './peers.js';
 import { eitherBits, isNoSlot, noSlots, withoutBits } from './slot-bits.js';
 
@@ -26,7 +26,7 @@ export interface Fetch extends PullRequest {
 
 export interface FetchListener {
   /** All items of the request have been applied here. */
-  onFetched(fetch: Fetch, answer: PullAnswer): void;
+  onFetched(fetch: Fetch, response: PullResponse): void;
   /** A peer's pause is over. */
   onRetry(): void;
 }
@@ -67,10 +67,10 @@ export class Fetches {
     this.#underWay.add(fetch);
     this.peers.ask(number, pullFrame(fetch), (given) => {
       assert(this.#underWay.delete(fetch), "rule 18: a node's answer counts once");
-      const answer = readPullAnswer(given, slots);
-      if (answer === undefined) return this.#pause(fetch);
+      const response = readPullResponse(given, slots);
+      if (response === undefined) return this.#pause(fetch);
       this.#pauses.delete(number);
-      this.listener.onFetched(fetch, answer);
+      this.listener.onFetched(fetch, response);
     });
   }
 

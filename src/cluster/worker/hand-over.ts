@@ -25,7 +25,7 @@ import { sealMs, silenceMs } from '../health/timeouts.js';
 import type { WorkerEnv } from './env.js';
 import type { Layout } from './layout.js';
 import type { LinkMeters } from './link-meters.js';
-import { type Answer, epochFrame } from './peer-frames.js';
+import { epochFrame, type PeerResponse } from './peer-frames.js';
 import type { Peers } from './peers.js';
 import { bothBits, countSlots, eitherBits, isNoSlot, noSlots, withoutBits } from './slot-bits.js';
 import type { Survey } from './survey.js';
@@ -204,12 +204,12 @@ export class HandOvers {
 
   #offer(batch: Batch, slots: SlotBits): void {
     batch.given = eitherBits(batch.given, slots);
-    this.peers.ask(batch.goal, epochFrame('HANDOVER', batch.layout.epoch, slots), (answer) =>
-      this.#onAnswer(batch, slots, answer),
+    this.peers.ask(batch.goal, epochFrame('HANDOVER', batch.layout.epoch, slots), (response) =>
+      this.#onResponse(batch, slots, response),
     );
   }
 
-  #onAnswer(batch: Batch, slots: SlotBits, { status, value }: Answer): void {
+  #onResponse(batch: Batch, slots: SlotBits, { status, value }: PeerResponse): void {
     const { native } = this.env;
     const { epoch } = batch.layout;
     const taken = status === Status.OK ? bothBits(slots, value) : noSlots(this.env.arena.slots);

@@ -6,7 +6,7 @@
  * - A peer that waits to be declared in sync may have been detached, or have missed an epoch, unnoticed by this node;
  *   catch-up.ts then declares it again.
  */
-import type { HeartbeatAnswer, HeartbeatNews, SlotBits } from '../../store/index.js';
+import type { HeartbeatNews, HeartbeatResponse, SlotBits } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
 import type { Peers } from './peers.js';
 import { eitherBits, noSlots } from './slot-bits.js';
@@ -21,7 +21,7 @@ export interface HeartbeatListener {
 
 export class Heartbeats {
   /** Each peer's last answer on its latest link. */
-  readonly #answers = new Map<number, HeartbeatAnswer>();
+  readonly #responses = new Map<number, HeartbeatResponse>();
   /** Some peer is late with an answer. */
   isAnyLate = false;
 
@@ -35,19 +35,21 @@ export class Heartbeats {
 
   /** Incarnation of a peer's arena; undefined until the peer has answered on the present link. */
   incarnationOf(number: number): string | undefined {
-    const answer = this.#answers.get(number);
-    return answer !== undefined && this.#isOfPresentLink(answer) ? answer.incarnation.toString(16) : undefined;
+    const response = this.#responses.get(number);
+    return response !== undefined && this.#isOfPresentLink(response) ? response.incarnation.toString(16) : undefined;
   }
 
   /** Slots whose leaders have sent this node all their items in this epoch, and cannot declare it in sync. */
   withheldIn(epoch: number): SlotBits {
-    const sets = [...this.#answers.values()].flatMap((answer) => (answer.epoch === epoch ? [answer.withheld] : []));
+    const sets = [...this.#responses.values()].flatMap((response) =>
+      response.epoch === epoch ? [response.withheld] : [],
+    );
     return sets.reduce(eitherBits, noSlots(this.env.arena.slots));
   }
 
   /** A peer may have a new link, which gets its first heartbeat at once. */
   dialed(number: number, connection: number): void {
-    if (this.peers.linkTo(number)?.connection === connection) this.#answers.delete(number);
+    if (this.peers.linkTo(number)?.connection === connection) this.#responses.delete(number);
     this.tick();
   }
 
@@ -60,22 +62,22 @@ export class Heartbeats {
     }
   }
 
-  hear({ heard, answers }: HeartbeatNews): void {
+  hear({ heard, responses }: HeartbeatNews): void {
     for (const { nodeNumber, epoch } of heard) {
       this.listener.onHeard(nodeNumber);
       this.listener.onEpoch(epoch, nodeNumber);
     }
-    for (const answer of answers) {
-      const { nodeNumber, epoch } = answer;
-      if (answer.isEmptied) this.env.log('peer-empty', { peer: nodeNumber });
-      if (!this.#isOfPresentLink(answer)) continue;
-      this.#answers.set(nodeNumber, answer);
+    for (const response of responses) {
+      const { nodeNumber, epoch } = response;
+      if (response.isEmptied) this.env.log('peer-empty', { peer: nodeNumber });
+      if (!this.#isOfPresentLink(response)) continue;
+      this.#responses.set(nodeNumber, response);
       this.listener.onEpoch(epoch, nodeNumber);
-      if (answer.isLacking && epoch === this.env.arena.epoch()) this.listener.onLacking(nodeNumber);
+      if (response.isLacking && epoch === this.env.arena.epoch()) this.listener.onLacking(nodeNumber);
     }
   }
 
-  #isOfPresentLink({ nodeNumber, connection }: HeartbeatAnswer): boolean {
+  #isOfPresentLink({ nodeNumber, connection }: HeartbeatResponse): boolean {
     return this.peers.linkTo(nodeNumber)?.connection === connection;
   }
 }

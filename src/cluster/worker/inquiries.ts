@@ -13,7 +13,7 @@ import { judge, type Verdict } from './failover.js';
 import type { Fetch, Fetches } from './fetches.js';
 import type { Layout } from './layout.js';
 import { type PastRow, PastRows } from './past-rows.js';
-import type { PullAnswer } from './peer-frames.js';
+import type { PullResponse } from './peer-frames.js';
 import { addSlot, eitherBits, filterSlots, hasSlot, isNoSlot, noSlots, slotsOf } from './slot-bits.js';
 import type { Survey } from './survey.js';
 
@@ -127,8 +127,8 @@ export class Inquiries {
   }
 
   /** A peer has sent its items. Returns the inquiries for which that counts. */
-  record(fetch: Fetch, answer: PullAnswer): readonly Inquiry[] {
-    const copies = readCopies(fetch, answer);
+  record(fetch: Fetch, response: PullResponse): readonly Inquiry[] {
+    const copies = readCopies(fetch, response);
     this.#split((slot) => copies.get(slot));
     const counted = this.all.filter((inquiry) => copies.has(slotOf(inquiry)) && fetch.sequence >= inquiry.firstFetch);
     for (const inquiry of counted) {

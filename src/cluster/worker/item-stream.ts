@@ -12,13 +12,13 @@ import { Status } from '../../protocol/index.js';
 import type { Portion, WalkPosition } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
 import { FULL_SPEED, type Lane, URGENT_SPEED } from './pace.js';
-import type { Answer } from './peer-frames.js';
+import type { PeerResponse } from './peer-frames.js';
 import { LINK_LOST, type PeerLink } from './peers.js';
 
 /** Rest after a BUSY answer. The receiver's lock is held, or its memory is short; that may be over by then. */
 const BUSY_REST_MS = 100;
 /** How often the walk goes back to the same place after a BUSY answer. */
-const BUSY_ANSWERS_MAX = 50;
+const BUSY_RESPONSES_MAX = 50;
 
 const START: WalkPosition = { segment: 0, portion: 0, cursor: 0, records: 0 };
 const isBefore = (a: WalkPosition, b: WalkPosition): boolean =>
@@ -47,7 +47,7 @@ export class ItemStream {
   /** The id of the run under way; 0: there is none. */
   #run = 0;
   /** BUSY answers since the walk last got further, and when it may go on. */
-  #busy = { answers: 0, untilMs: 0 };
+  #busy = { responses: 0, untilMs: 0 };
   #isEnded = false;
   bytes = 0;
   items = 0;
@@ -69,7 +69,7 @@ export class ItemStream {
     const speed = lane !== undefined ? lane.speed() : isUrgent ? URGENT_SPEED : FULL_SPEED;
     if (speed === undefined) return;
     const order = { ...speed, epoch, portions, isHotOnly, awaitsProbe: awaitsProbe?.() ?? false, from: this.#at };
-    this.#run = link.stream(order, (answer) => this.#onRunEnd(answer));
+    this.#run = link.stream(order, (response) => this.#onRunEnd(response));
   }
 
   /** Stops without calling `onEnd`. */
@@ -78,11 +78,11 @@ export class ItemStream {
     if (this.#run !== 0) this.env.native.stopStream(this.options.link.connection, this.#run);
   }
 
-  #onRunEnd({ status, report }: Answer): void {
+  #onRunEnd({ status, report }: PeerResponse): void {
     this.#run = 0;
     if (this.#isEnded) return;
     if (report !== undefined) {
-      if (isBefore(this.#at, report.next)) this.#busy.answers = 0;
+      if (isBefore(this.#at, report.next)) this.#busy.responses = 0;
       this.#at = report.next;
       this.items += report.items;
       this.bytes += report.bytes;
@@ -91,8 +91,8 @@ export class ItemStream {
     if (status === Status.OK) {
       if (report?.isComplete === true) this.#end('done');
       else this.pump();
-    } else if (status === Status.BUSY && this.#busy.answers < BUSY_ANSWERS_MAX) {
-      this.#busy = { answers: this.#busy.answers + 1, untilMs: this.env.monoMs() + BUSY_REST_MS };
+    } else if (status === Status.BUSY && this.#busy.responses < BUSY_RESPONSES_MAX) {
+      this.#busy = { responses: this.#busy.responses + 1, untilMs: this.env.monoMs() + BUSY_REST_MS };
     } else {
       this.#end(status === LINK_LOST ? 'lost' : status === Status.STALE ? 'stale' : 'refused');
     }

@@ -50,8 +50,8 @@ export class LinkMeters {
 
   /** For how long the peer has shown no sign of life. */
   silentMsOf(number: number): number {
-    const { unansweredMs = 0, unheardMs = 0 } = this.#peers.get(number)?.meter ?? {};
-    return Math.min(unansweredMs, unheardMs);
+    const { noResponseMs = 0, unheardMs = 0 } = this.#peers.get(number)?.meter ?? {};
+    return Math.min(noResponseMs, unheardMs);
   }
 
   /** Whether the link is slow, or was within a lease: its backlog may still be arriving. */

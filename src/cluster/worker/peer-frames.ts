@@ -1,12 +1,12 @@
 /** Writes and reads the frames between nodes that JavaScript sends or answers. protocol/spec.ts has their layouts. */
 import { Opcode, requestFrame, responseFrame, Status } from '../../protocol/index.js';
-import { type ControlFrame, type LinkAnswer, type SlotBits, VERSION_MS_MAX } from '../../store/index.js';
+import { type ControlFrame, type LinkResponse, type SlotBits, VERSION_MS_MAX } from '../../store/index.js';
 
 /** Native code replaces it by the link's next request id. */
 const ID = 0;
 
 /** The answer to a request of this worker. */
-export type Answer = Pick<LinkAnswer, 'status' | 'extras' | 'value' | 'report'>;
+export type PeerResponse = Pick<LinkResponse, 'status' | 'extras' | 'value' | 'report'>;
 
 export interface PullRequest {
   readonly epoch: number;
@@ -16,7 +16,7 @@ export interface PullRequest {
   readonly isBackground?: boolean;
 }
 
-export interface PullAnswer {
+export interface PullResponse {
   /** In `slotsInSync` the answering node has every write that the former leader made before this moment. */
   readonly heldUntilMs: number;
   /** Slots for which the answering node was in sync when the former leader ended. */
@@ -31,7 +31,7 @@ export interface PullAnswer {
 export const CoverageForm = { NONE: 0, PLAIN: 1, WITH_SURE_EPOCHS: 2 } as const;
 
 const PULL_BYTES = 16;
-const PULL_ANSWER_BYTES = 8;
+const PULL_RESPONSE_BYTES = 8;
 
 /** A moment is a u64 of milliseconds. It is read in halves, which needs no BigInt. */
 const momentAt = (extras: Buffer, at: number): number =>
@@ -68,15 +68,15 @@ export function readPull({ extras, value }: ControlFrame): (PullRequest & { cove
   };
 }
 
-export function pullAnswer(id: number, { heldUntilMs, slotsInSync, slotsLed, coverage }: PullAnswer): Buffer {
-  const extras = Buffer.alloc(PULL_ANSWER_BYTES);
+export function pullResponse(id: number, { heldUntilMs, slotsInSync, slotsLed, coverage }: PullResponse): Buffer {
+  const extras = Buffer.alloc(PULL_RESPONSE_BYTES);
   extras.writeBigUInt64LE(BigInt(Math.floor(heldUntilMs)), 0);
   return responseFrame({ status: Status.OK, id, extras, value: Buffer.concat([slotsInSync, slotsLed, coverage]) });
 }
 
 /** @param asked the slots of the request */
-export function readPullAnswer({ status, extras, value }: Answer, asked: SlotBits): PullAnswer | undefined {
-  if (status !== Status.OK || extras.length !== PULL_ANSWER_BYTES || !isMoment(extras, 0)) return undefined;
+export function readPullResponse({ status, extras, value }: PeerResponse, asked: SlotBits): PullResponse | undefined {
+  if (status !== Status.OK || extras.length !== PULL_RESPONSE_BYTES || !isMoment(extras, 0)) return undefined;
   const { length } = asked;
   const [slotsInSync, slotsLed] = [value.subarray(0, length), value.subarray(length, 2 * length)];
   return {
@@ -93,7 +93,7 @@ export const topologyFrame = (): Buffer => requestFrame({ opcode: Opcode.TOPOLOG
 export const epochOf = (extras: Buffer): number => (extras.length < 4 ? 0 : extras.readUInt32LE(0));
 
 /** Refuses a frame of another epoch than `epoch`, which is this node's. */
-export const staleAnswer = (id: number, epoch: number): Buffer =>
+export const staleResponse = (id: number, epoch: number): Buffer =>
   responseFrame({ status: Status.STALE, id, extras: u32(epoch) });
 
 function u32(value: number): Buffer {

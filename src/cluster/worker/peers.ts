@@ -8,10 +8,10 @@
  * what it misses from then on is noted, and nothing is queued for it.
  */
 import { backoffMs, Role, Status } from '../../protocol/index.js';
-import type { LinkAnswer, StreamOrder } from '../../store/index.js';
+import type { LinkResponse, StreamOrder } from '../../store/index.js';
 import { mayBeAsked, type TopologyMember } from '../records.js';
 import type { WorkerEnv } from './env.js';
-import { type Answer, epochOf } from './peer-frames.js';
+import { epochOf, type PeerResponse } from './peer-frames.js';
 
 const REDIAL_FIRST_MS = 100;
 const REDIAL_MS_MAX = 1_000;
@@ -26,9 +26,9 @@ const NO_ROOM = 'this node has no room for another link; start it with more --me
 /** Status of an answer that will never come: the link was lost. */
 export const LINK_LOST = 0xff;
 
-type OnAnswer = (answer: Answer) => void;
+type OnResponse = (response: PeerResponse) => void;
 
-const LOST: Answer = { status: LINK_LOST, extras: Buffer.alloc(0), value: Buffer.alloc(0) };
+const LOST: PeerResponse = { status: LINK_LOST, extras: Buffer.alloc(0), value: Buffer.alloc(0) };
 
 interface Peer {
   member: TopologyMember;
@@ -44,7 +44,7 @@ interface Peer {
 
 /** Requests on one connection. They may be answered in any order; when the link is lost, all get LINK_LOST. */
 export class PeerLink {
-  readonly #waiting = new Map<number, OnAnswer>();
+  readonly #waiting = new Map<number, OnResponse>();
   #isLost = false;
 
   constructor(
@@ -61,18 +61,18 @@ export class PeerLink {
   }
 
   /** If the link is gone, or has too many requests under way, the answer is LINK_LOST, at once. */
-  send(frame: Buffer, onAnswer: OnAnswer): void {
-    this.#await(this.#isLost ? 0 : this.env.native.request(this.connection, frame), onAnswer);
+  send(frame: Buffer, onResponse: OnResponse): void {
+    this.#await(this.#isLost ? 0 : this.env.native.request(this.connection, frame), onResponse);
   }
 
   /** Begins a run of a stream, which is answered like a request. Returns its id; 0: it has been answered already. */
-  stream(order: StreamOrder, onAnswer: OnAnswer): number {
-    return this.#await(this.#isLost ? 0 : this.env.native.stream(this.connection, order), onAnswer);
+  stream(order: StreamOrder, onResponse: OnResponse): number {
+    return this.#await(this.#isLost ? 0 : this.env.native.stream(this.connection, order), onResponse);
   }
 
-  #await(requestId: number, onAnswer: OnAnswer): number {
-    if (requestId === 0) onAnswer(LOST);
-    else this.#waiting.set(requestId, onAnswer);
+  #await(requestId: number, onResponse: OnResponse): number {
+    if (requestId === 0) onResponse(LOST);
+    else this.#waiting.set(requestId, onResponse);
     return requestId;
   }
 
@@ -80,15 +80,15 @@ export class PeerLink {
     this.env.native.hangUp(this.connection);
   }
 
-  answered(answer: LinkAnswer): void {
-    const onAnswer = this.#waiting.get(answer.requestId);
-    this.#waiting.delete(answer.requestId);
-    onAnswer?.(answer);
+  onResponse(response: LinkResponse): void {
+    const onResponse = this.#waiting.get(response.requestId);
+    this.#waiting.delete(response.requestId);
+    onResponse?.(response);
   }
 
   lost(): void {
     this.#isLost = true;
-    for (const onAnswer of this.#waiting.values()) onAnswer(LOST);
+    for (const onResponse of this.#waiting.values()) onResponse(LOST);
   }
 }
 
@@ -136,18 +136,18 @@ export class Peers {
   }
 
   /** Sends a request. Without a link the answer is LINK_LOST, at once. */
-  ask(number: number, frame: Buffer, onAnswer: OnAnswer = () => {}): void {
+  ask(number: number, frame: Buffer, onResponse: OnResponse = () => {}): void {
     const link = this.linkTo(number);
-    if (link === undefined) onAnswer(LOST);
-    else link.send(frame, onAnswer);
+    if (link === undefined) onResponse(LOST);
+    else link.send(frame, onResponse);
   }
 
   /** Hands out the answers that have come. */
-  takeAnswers(): void {
-    for (const answer of this.env.native.takeAnswers()) {
-      const link = this.#links.get(answer.connection);
-      if (link !== undefined && answer.status === Status.STALE) this.onStale(epochOf(answer.extras), link.number);
-      link?.answered(answer);
+  takeResponses(): void {
+    for (const response of this.env.native.takeResponses()) {
+      const link = this.#links.get(response.connection);
+      if (link !== undefined && response.status === Status.STALE) this.onStale(epochOf(response.extras), link.number);
+      link?.onResponse(response);
     }
   }
 
@@ -216,7 +216,7 @@ export class Peers {
 
   /** One of our connections ended, and native code has noticed it. */
   lost(connection: number): void {
-    this.takeAnswers();
+    this.takeResponses();
     const link = this.#links.get(connection);
     if (link === undefined) return;
     this.#links.delete(connection);

@@ -13,7 +13,7 @@ import { type ControlFrame, type SlotBits, SlotFlag, SlotState } from '../../sto
 import { COVERAGE_BYTES, markOutrun } from './coverage.js';
 import type { WorkerEnv } from './env.js';
 import { ItemStream, type StreamEnd } from './item-stream.js';
-import { CoverageForm, type PullAnswer, pullAnswer, readPull, staleAnswer } from './peer-frames.js';
+import { CoverageForm, type PullResponse, pullResponse, readPull, staleResponse } from './peer-frames.js';
 import type { Peers } from './peers.js';
 import { bothBits, countSlots, earliestOf, eitherBits, hasSlot, slotsOf, withoutBits } from './slot-bits.js';
 import { SlotSets } from './survey.js';
@@ -47,7 +47,7 @@ export class Pulls {
     if (wanted === undefined || wanted.slots.length * 8 < this.env.arena.slots) {
       return textFrame(Status.REFUSED, frame.requestId, 'the PULL is malformed');
     }
-    if (wanted.epoch !== epoch) return staleAnswer(frame.requestId, epoch);
+    if (wanted.epoch !== epoch) return staleResponse(frame.requestId, epoch);
     if (link === undefined || this.#pulls.size >= PULLS_MAX) {
       return textFrame(Status.BUSY, frame.requestId, 'this node has no link to the sender, or serves too many PULLs');
     }
@@ -79,11 +79,11 @@ export class Pulls {
       }
       pull.stream.stop();
       this.#pulls.delete(pull);
-      this.#answer(pull, staleAnswer(pull.frame.requestId, epoch));
+      this.#respond(pull, staleResponse(pull.frame.requestId, epoch));
     }
   }
 
-  #finish(pull: Pull, end: StreamEnd, held: Omit<PullAnswer, 'coverage'>): void {
+  #finish(pull: Pull, end: StreamEnd, held: Omit<PullResponse, 'coverage'>): void {
     this.#pulls.delete(pull);
     const { requestId, nodeNumber } = pull.frame;
     const { items, bytes } = pull.stream;
@@ -91,9 +91,9 @@ export class Pulls {
     // Slots that were dropped during the walk were not sent completely.
     const slotsInSync = bothBits(held.slotsInSync, inSync(SlotSets.read(this.env.native)));
     const coverage = this.#coverageFor(pull, slotsInSync);
-    if (end === 'done') this.#answer(pull, pullAnswer(requestId, { ...held, slotsInSync, coverage }));
-    else if (end === 'stale') this.#answer(pull, staleAnswer(requestId, this.env.arena.epoch()));
-    else this.#answer(pull, textFrame(Status.BUSY, requestId, `not all items could be sent: ${end}`));
+    if (end === 'done') this.#respond(pull, pullResponse(requestId, { ...held, slotsInSync, coverage }));
+    else if (end === 'stale') this.#respond(pull, staleResponse(requestId, this.env.arena.epoch()));
+    else this.#respond(pull, textFrame(Status.BUSY, requestId, `not all items could be sent: ${end}`));
   }
 
   #coverageFor({ slots, coverageForm, sinceMs, frame }: Pull, slotsInSync: SlotBits): Buffer {
@@ -107,8 +107,8 @@ export class Pulls {
     return coverageForm === CoverageForm.PLAIN ? bytes.subarray(0, countSlots(slots) * COVERAGE_BYTES) : bytes;
   }
 
-  #answer({ frame }: Pull, answer: Buffer): void {
-    this.env.native.answer(frame.connection, answer);
+  #respond({ frame }: Pull, response: Buffer): void {
+    this.env.native.respond(frame.connection, response);
   }
 }
 

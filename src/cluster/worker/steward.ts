@@ -25,7 +25,7 @@ import { Layout } from './layout.js';
 import { LinkMeters } from './link-meters.js';
 import { Merges } from './merges.js';
 import { Pace } from './pace.js';
-import type { PullAnswer } from './peer-frames.js';
+import type { PullResponse } from './peer-frames.js';
 import type { Peers } from './peers.js';
 import { Recovery } from './recovery.js';
 import { countSlots, eitherBits, isNoSlot, noSlots, withoutBits } from './slot-bits.js';
@@ -59,7 +59,7 @@ export class Steward {
   /** Made from the topology when it is first needed. */
   #layout: Layout | undefined;
   #surveyed: Survey | undefined;
-  /** The slots' states at the last onAnswers() of this epoch. */
+  /** The slots' states at the last onResponses() of this epoch. */
   #noticed: SlotSets | undefined;
   /** Members that this worker has had a link to, since they were last away. */
   #onceLinked: ReadonlySet<number> = new Set();
@@ -86,7 +86,7 @@ export class Steward {
     this.#holdings = new Holdings(env, heartbeats);
     this.digests = new Digests(env, peers, this.#holdings);
     this.#fetches = new Fetches(env, peers, {
-      onFetched: (fetch, answer) => this.#onFetched(fetch, answer),
+      onFetched: (fetch, response) => this.#onFetched(fetch, response),
       onRetry: () => this.#takeOver(),
     });
     this.#inquiries = new Inquiries(env, this.#fetches);
@@ -137,7 +137,7 @@ export class Steward {
   }
 
   /** Peers have answered, or declared slots in sync. That may allow the next step, or a report. */
-  onAnswers(): void {
+  onResponses(): void {
     const areSlotsNews = this.#noticeSlots();
     if (areSlotsNews && this.#sinceMs === undefined) this.env.wakeSteward();
     const isDue = areSlotsNews || this.#takeOvers.isCatchUpDue || this.#catchUp.isDue || this.#handOvers.isDue;
@@ -147,7 +147,7 @@ export class Steward {
     this.#handOverAndReport();
   }
 
-  /** A peer has answered its first heartbeat, so the next onAnswers() can begin its catch-up. */
+  /** A peer has answered its first heartbeat, so the next onResponses() can begin its catch-up. */
   met(number: number): void {
     this.#catchUp.expect(number);
   }
@@ -219,16 +219,16 @@ export class Steward {
     if (this.#isAtWork()) this.#takeOvers.tick(this.#survey());
   }
 
-  #onFetched(fetch: Fetch, answer: PullAnswer): void {
+  #onFetched(fetch: Fetch, response: PullResponse): void {
     const { number, slots, sinceMs } = fetch;
-    const counted = this.#inquiries.record(fetch, answer);
+    const counted = this.#inquiries.record(fetch, response);
     // Replicas may lack the items that have arrived in slots which this node serves already.
     const served = withoutBits(slots, this.#inquiries.bitsOf(counted.filter(({ waiting }) => waiting)));
     this.#holdings.doubt(served, sinceMs);
     if (!isNoSlot(served)) this.env.log('merged', { peer: number, slots: countSlots(served), sinceMs });
     this.#recovery.fetched();
     this.#merges.fetched(fetch);
-    this.#takeOvers.fetched(fetch, answer, counted);
+    this.#takeOvers.fetched(fetch, response, counted);
     this.#takeOver();
   }
 

@@ -29,7 +29,7 @@ import type { Holdings } from './holdings.js';
 import { type Inquiries, type Inquiry, slotOf, type Waiting } from './inquiries.js';
 import type { Layout } from './layout.js';
 import type { LinkMeters } from './link-meters.js';
-import { epochFrame, type PullAnswer } from './peer-frames.js';
+import { epochFrame, type PullResponse } from './peer-frames.js';
 import type { Peers } from './peers.js';
 import type { Recovery } from './recovery.js';
 import { bothBits, countSlots, firstSlotOf, isNoSlot, withoutBits } from './slot-bits.js';
@@ -103,21 +103,21 @@ export class TakeOvers {
   }
 
   /** Takes what a peer says beside its items, about the slots that are not served yet. */
-  fetched({ number, epoch, sinceMs }: Fetch, answer: PullAnswer, counted: readonly Inquiry[]): void {
+  fetched({ number, epoch, sinceMs }: Fetch, response: PullResponse, counted: readonly Inquiry[]): void {
     const { inquiries, holdings } = this.parts;
     const slots = inquiries.bitsOf(counted.filter(({ waiting }) => waiting !== undefined));
-    const handed = bothBits(slots, answer.slotsLed);
+    const handed = bothBits(slots, response.slotsLed);
     if (!isNoSlot(handed)) {
       this.env.native.yield(number, epoch, handed);
       inquiries.end(inquiries.among(handed));
       this.env.log('yielded', { epoch, to: number, slots: countSlots(handed) });
     }
-    const inSync = withoutBits(bothBits(slots, answer.slotsInSync), handed);
+    const inSync = withoutBits(bothBits(slots, response.slotsInSync), handed);
     if (isNoSlot(inSync)) return;
     // Clients may still wait there for acknowledgements (rule 25). This node can say that it has those writes only
     // before it serves the slot: a later write of its own may already be based on an older value.
     this.peers.ask(number, epochFrame('INHERITED', epoch, inSync));
-    const heldSinceMs = Math.min(sinceMs, answer.heldUntilMs);
+    const heldSinceMs = Math.min(sinceMs, response.heldUntilMs);
     if (heldSinceMs > 0) holdings.add(number, { slots: inSync, sinceMs: heldSinceMs });
   }
 

@@ -10,7 +10,7 @@ import { Status } from '../../protocol/index.js';
 import { SlotFlag } from '../../store/index.js';
 import { TopologyView } from '../records.js';
 import type { WorkerEnv } from './env.js';
-import { type Answer, topologyFrame } from './peer-frames.js';
+import { type PeerResponse, topologyFrame } from './peer-frames.js';
 import type { PeerLink, Peers } from './peers.js';
 import { withoutBits } from './slot-bits.js';
 import { SlotSets } from './survey.js';
@@ -63,7 +63,7 @@ export class TopologyNews {
     const link = this.#link();
     if (link === undefined) return;
     this.#isAsking = true;
-    link.send(topologyFrame(), (answer) => this.#onAnswer(answer, link.number));
+    link.send(topologyFrame(), (response) => this.#onResponse(response, link.number));
   }
 
   /** A link to the node that knows the epoch, or else to any node. */
@@ -76,7 +76,7 @@ export class TopologyNews {
     return any === undefined ? undefined : this.peers.linkTo(any);
   }
 
-  #onAnswer({ status, value }: Answer, node: number): void {
+  #onResponse({ status, value }: PeerResponse, node: number): void {
     this.#isAsking = false;
     let view: TopologyView | undefined;
     try {

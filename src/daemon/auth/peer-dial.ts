@@ -58,7 +58,7 @@ export interface PeerSocket {
   /** Encrypts the connection; undefined: it does not use TLS. */
   readonly stream: NativeTlsStream | undefined;
   /** The value of the answer to `question`. */
-  readonly answer: Buffer;
+  readonly response: Buffer;
   /** Bits of `Feature` that both nodes have. */
   readonly features: number;
 }
@@ -70,7 +70,7 @@ export class TlsFailure extends Error {
   }
 }
 
-type Outcome = Pick<PeerSocket, 'answer' | 'features'>;
+type Outcome = Pick<PeerSocket, 'response' | 'features'>;
 
 /** A cluster's id in the answer to HELLO. */
 export const clusterIdOf = (cluster: string | undefined): string | undefined =>
@@ -118,11 +118,11 @@ async function converse(socket: Socket, stream: NativeTlsStream | undefined, ste
     if (output.length > 0) socket.write(output);
     if (failure !== '') throw new TlsFailure(failure);
     received = Buffer.concat([received, plain]);
-    const answer = answerIn(received);
-    const isDue = isOpen && (step === undefined || answer !== undefined);
+    const response = responseIn(received);
+    const isDue = isOpen && (step === undefined || response !== undefined);
     if (!isDue) return;
     received = NOTHING;
-    step = steps.next(answer as ResponseFrame);
+    step = steps.next(response as ResponseFrame);
     if (!step.done) socket.write(stream?.send(step.value) ?? step.value);
   };
   take(NOTHING);
@@ -148,17 +148,17 @@ function* handshake(dialling: PeerDialling, binding: () => Buffer): Steps {
   // A member that found no registry has bootstrapped a cluster with the same secret, and with a higher epoch.
   const [ours, theirs] = [clusterIdOf(dialling.cluster), welcome.clusterId];
   if (ours && theirs && ours !== theirs) throw new Error('it belongs to another cluster; check its --registry');
-  return { answer: question === undefined ? NOTHING : (yield question).value, features: welcome.features };
+  return { response: question === undefined ? NOTHING : (yield question).value, features: welcome.features };
 }
 
 /** The answer that has arrived; undefined while it is not whole. @throws Error when it is not a good one */
-function answerIn(bytes: Buffer): ResponseFrame | undefined {
+function responseIn(bytes: Buffer): ResponseFrame | undefined {
   const length = frameBytes(bytes, 0) ?? 0;
   if (Math.max(length, bytes.length) > HANDSHAKE_BYTES_MAX)
     throw new Error('its answer is longer than any answer of a node');
   if (length === 0 || bytes.length < length) return undefined;
   if (bytes.length > length) throw new Error('it sent data without a request');
-  const answer = readResponse(bytes, 0);
-  if (answer.status !== Status.OK) throw new Error(`it refused: ${answer.value.toString()}`);
-  return answer;
+  const response = readResponse(bytes, 0);
+  if (response.status !== Status.OK) throw new Error(`it refused: ${response.value.toString()}`);
+  return response;
 }

@@ -66,7 +66,7 @@ export class Connections {
     return below;
   }
 
-  answered(connection: Connection): void {
+  onResponse(connection: Connection): void {
     connection.asking--;
     if (!this.#all.delete(connection)) return;
     // Moves it to the end, behind all connections that wait for an answer.

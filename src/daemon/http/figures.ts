@@ -11,7 +11,7 @@ import {
   type TopologyView,
 } from '../../cluster/index.js';
 import { type MemoryKinds, standingOf } from '../../ring/index.js';
-import { ANSWER_MS_MAX, answerOf, askMembers, presentStats } from '../../status/ask-members.js';
+import { askMembers, presentStats, RESPONSE_MS_MAX, responseOf } from '../../status/ask-members.js';
 import { assess } from '../../status/assessment.js';
 import { EVERY_MS, type Past, type Summary } from '../../status/history.js';
 import { type ClusterRefusal, type NodeRefusals, sumRefusals } from '../../status/refused-commands.js';
@@ -51,7 +51,7 @@ async function readNodes(node: NodeState) {
   const read = async (member: TopologyMember) => {
     try {
       const asked = (await connecting)?.stats(member.name);
-      return { ...member, stats: asked && (await answerOf(member, asked)) };
+      return { ...member, stats: asked && (await responseOf(member, asked)) };
     } catch (error) {
       return { ...member, error: (error as Error).message };
     }
@@ -64,11 +64,11 @@ async function readNodes(node: NodeState) {
 
 /** The members, the progress of a change, the links to other regions, and the assessment of it all. */
 export async function readCluster(node: NodeState) {
-  const [topology, answered] = await readNodes(node);
-  const answers = answered.flatMap((one) => ('stats' in one && one.stats ? [[one.name, one.stats] as const] : []));
+  const [topology, responded] = await readNodes(node);
+  const responses = responded.flatMap((one) => ('stats' in one && one.stats ? [[one.name, one.stats] as const] : []));
   const regions = ifLinked(node.regions);
-  const { members, ...assessment } = assess(topology, new Map(answers), regionWarnings(regions, Date.now()));
-  const nodes = answered.map((one, index) => ({ ...one, state: standingOf(one), ...members[index] }));
+  const { members, ...assessment } = assess(topology, new Map(responses), regionWarnings(regions, Date.now()));
+  const nodes = responded.map((one, index) => ({ ...one, state: standingOf(one), ...members[index] }));
   return { epoch: topology.epoch, rf: topology.rf, rebalance: node.rebalance, nodes, ...assessment, regions };
 }
 
@@ -92,28 +92,28 @@ type ClusterTraffic = {
 };
 
 /** Asks all members. Those that do not answer are left out. */
-export async function askAll<Answer>(node: NodeState, question: NodeQuestion | { readonly kind: 'refusals' }) {
-  const answers = node.topology.members.map(async ({ name, state }) => {
+export async function askAll<Result>(node: NodeState, question: NodeQuestion | { readonly kind: 'refusals' }) {
+  const responses = node.topology.members.map(async ({ name, state }) => {
     const client = await node.client()?.catch(() => undefined);
-    const asked = client?.operate(name, question, ANSWER_MS_MAX);
-    const answer = asked && (await answerOf({ state }, asked).catch(() => undefined));
-    return answer === undefined ? [] : [{ name, answer: answer as Answer }];
+    const asked = client?.operate(name, question, RESPONSE_MS_MAX);
+    const response = asked && (await responseOf({ state }, asked).catch(() => undefined));
+    return response === undefined ? [] : [{ name, response: response as Result }];
   });
-  return (await Promise.all(answers)).flat();
+  return (await Promise.all(responses)).flat();
 }
 
 /** What the members noted every half minute, by their names. The oldest comes first. */
 export async function readHistory(node: NodeState) {
   const moments = new Map<number, Record<string, Summary>>();
-  for (const { name, answer } of await askAll<Past>(node, { kind: 'history' })) {
-    for (const [moment, summary] of answer) moments.set(moment, { ...moments.get(moment), [name]: summary });
+  for (const { name, response } of await askAll<Past>(node, { kind: 'history' })) {
+    for (const [moment, summary] of response) moments.set(moment, { ...moments.get(moment), [name]: summary });
   }
   const sorted = [...moments].sort(([one], [other]) => one - other);
   return sorted.map(([moment, nodes]) => ({ agoMs: Date.now() - moment * EVERY_MS, nodes }));
 }
 
 export async function readLoads(node: NodeState): Promise<Loads> {
-  return new Map((await askAll<NodeLoad>(node, { kind: 'load' })).map(({ name, answer }) => [name, answer]));
+  return new Map((await askAll<NodeLoad>(node, { kind: 'load' })).map(({ name, response }) => [name, response]));
 }
 
 /** null if there is too little load, or a present member does not tell its load. */
@@ -124,7 +124,7 @@ export async function readShares(node: NodeState): Promise<LoadShares | null> {
 }
 
 export async function readRefusals(node: NodeState): Promise<ClusterRefusal[]> {
-  return sumRefusals((await askAll<NodeRefusals>(node, { kind: 'refusals' })).map(({ answer }) => answer));
+  return sumRefusals((await askAll<NodeRefusals>(node, { kind: 'refusals' })).map(({ response }) => response));
 }
 
 /** Only admins see clients. */
@@ -132,9 +132,11 @@ export const refusalsFor = (caller: Caller, refusals: readonly ClusterRefusal[])
   hasRight(caller, 'admin') ? refusals : refusals.map((refusal) => ({ ...refusal, clients: [] }));
 
 export async function readTraffic(node: NodeState): Promise<ClusterTraffic> {
-  const answers = await askAll<Traffic>(node, { kind: 'traffic' });
+  const responses = await askAll<Traffic>(node, { kind: 'traffic' });
   const all = <T extends Rated>(listIn: (traffic: Traffic) => readonly T[]) => {
-    const entries = answers.flatMap(({ name, answer }) => listIn(answer).map((entry) => ({ node: name, ...entry })));
+    const entries = responses.flatMap(({ name, response }) =>
+      listIn(response).map((entry) => ({ node: name, ...entry })),
+    );
     return entries.sort((a, b) => b.requestsPerSecond - a.requestsPerSecond);
   };
   return { clients: all(({ clients }) => clients), keys: all(({ keys }) => keys), slots: all(({ slots }) => slots) };

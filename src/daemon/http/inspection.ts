@@ -16,7 +16,7 @@ import { HttpError, jsonReply, type Reply } from './respond.js';
 /** Callers with the same rights share a report for this long, however many dashboards are open. */
 const FRESH_MS = 4_000;
 /** A silent node makes the report incomplete, in time for the dashboard. */
-const ANSWER_MS_MAX = 2_000;
+const RESPONSE_MS_MAX = 2_000;
 /** Each report costs every node a walk, so this bounds the walks in FRESH_MS. */
 const REPORTS_MAX = 16;
 /** Each explanation asks all copies of its key. */
@@ -55,7 +55,7 @@ export class InspectionRoute {
     const known = this.#reports.get(id);
     if (known !== undefined) return known;
     if (this.#reports.size >= REPORTS_MAX) throw new HttpError(503, 'too many users ask for the usage', 'BUSY');
-    const options = { isQuick: true, within, deadlineMs: ANSWER_MS_MAX };
+    const options = { isQuick: true, within, deadlineMs: RESPONSE_MS_MAX };
     const report = this.#lastReport.then(() => this.#client.use((client) => readUsage(client, options)));
     const forgetLater = () => setTimeout(() => this.#reports.delete(id), FRESH_MS).unref();
     this.#reports.set(id, report);

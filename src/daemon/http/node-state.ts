@@ -2,7 +2,7 @@
 import type { Henge } from '../../client/index.js';
 import type {
   ChangeWarning,
-  CommandAnswer,
+  CommandResponse,
   OperatorCommand,
   RebalanceStatus,
   TopologyView,
@@ -19,7 +19,7 @@ export interface NodeState {
   readonly regions: RegionsStatus;
   metrics(): Promise<{ readonly contentType: string; text(within: readonly string[]): Promise<string> }>;
   /** Does an operator's command. @throws ConfigError when it cannot be done */
-  operate(command: OperatorCommand, by: Asker): Promise<CommandAnswer>;
+  operate(command: OperatorCommand, by: Asker): Promise<CommandResponse>;
   /** Finds and logs the warnings for a change that is about to begin. */
   warnOf(change: MemberChange): Promise<readonly ChangeWarning[]>;
 }

@@ -130,7 +130,7 @@ export class HttpServer {
     const connection = this.connections.of(request.socket);
     if (connection !== undefined) {
       connection.asking++;
-      response.on('finish', () => this.#onAnswered(connection, request));
+      response.on('finish', () => this.#onResponded(connection, request));
       if (request.url?.startsWith(CACHE_PATH)) this.parts.siblings.noteUse(connection);
     }
     try {
@@ -140,9 +140,9 @@ export class HttpServer {
     }
   }
 
-  #onAnswered(connection: Connection, { socket }: IncomingMessage): void {
+  #onResponded(connection: Connection, { socket }: IncomingMessage): void {
     const { siblings } = this.parts;
-    this.connections.answered(connection);
+    this.connections.onResponse(connection);
     // Node is done with the request only after some ticks.
     if (siblings.surplus > 0 && socket === connection.socket) setImmediate(() => siblings.offerIdle(connection));
   }

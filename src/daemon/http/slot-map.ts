@@ -26,8 +26,11 @@ export interface SlotMap {
 
 export async function readSlots(node: NodeState): Promise<SlotMap> {
   const { topology } = node;
-  const answers = topology.next === undefined ? [] : await askAll<{ led: string }>(node, { kind: 'slots' });
-  return slotMapOf(topology, new Map(answers.map(({ name, answer }) => [name, Buffer.from(answer.led, 'base64')])));
+  const responses = topology.next === undefined ? [] : await askAll<{ led: string }>(node, { kind: 'slots' });
+  return slotMapOf(
+    topology,
+    new Map(responses.map(({ name, response }) => [name, Buffer.from(response.led, 'base64')])),
+  );
 }
 
 /** `led` has the slots that each node leads, as bits. Silent nodes and those of older versions are missing. */

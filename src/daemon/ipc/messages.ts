@@ -3,7 +3,7 @@
 import type {
   BaseMember,
   ClusterReport,
-  CommandAnswer,
+  CommandResponse,
   LagLimit,
   NodeLoad,
   NodeQuestion,
@@ -11,13 +11,13 @@ import type {
   QuotaCommand,
   QuotaList,
   RegionCommand,
-  StopAnswer,
   StopCommand,
+  StopResponse,
   TopologyView,
 } from '../../cluster/index.js';
 import type { HealthReport } from '../../status/health.js';
 import type { Past } from '../../status/history.js';
-import type { RegionAnswer } from '../../status/region-responses.js';
+import type { RegionResponse } from '../../status/region-responses.js';
 import type { SlotSample, Traffic } from '../../status/reports.js';
 import type { CertificateFiles, CertificatePems, ConnectionCounts, Io } from '../../store/index.js';
 import type { UsageReport } from '../../usage/report.js';
@@ -91,10 +91,10 @@ export interface Asker {
   readonly address: string;
 }
 
-export type OperatorAnswer = CommandAnswer | Traffic | Past | NodeLoad | QuotaList | RegionAnswer | StopAnswer;
+export type OperatorResponse = CommandResponse | Traffic | Past | NodeLoad | QuotaList | RegionResponse | StopResponse;
 
 /** `refusal`: why the command could not be done. */
-export type OperatorOutcome = { readonly status: OperatorAnswer } | { readonly refusal: string };
+export type OperatorOutcome = { readonly status: OperatorResponse } | { readonly refusal: string };
 
 export type FromWorker =
   | SiblingMessage

@@ -3,7 +3,7 @@
  * other leaders. They fetch from it what they lack, while it redirects its clients. When they report that they have
  * done so, its daemon ends. So no acknowledged write is lost, and no connection closes with a request in flight.
  */
-import type { ControlPlane, StopAnswer, StopCommand } from '../../cluster/index.js';
+import type { ControlPlane, StopCommand, StopResponse } from '../../cluster/index.js';
 import { stopWarnings } from '../../status/shrinking.js';
 import { until } from '../../system/until.js';
 import { ConfigError } from '../config/config.js';
@@ -49,7 +49,7 @@ export async function runStopCommand(
   checks: { readonly writes: WriteCheck; readonly restart: RestartCheck },
   self: string,
   command: StopCommand,
-): Promise<StopAnswer> {
+): Promise<StopResponse> {
   if (command.node !== self) throw new ConfigError(`there is no node ${command.node}`);
   if (command.action === 'cancel') stopTurn.cancel();
   const why = command.checksFiles ? await checks.restart.obstacle(view.members.length > 1) : undefined;

@@ -40,7 +40,7 @@ type Direction = Exclude<OperatorCommand, { kind: 'balance' | 'plan' | 'losses' 
 export interface OperatorParts extends FactorParts {
   readonly registry: Registry;
   readonly log: Logger;
-  readonly answers: (member: MemberRecord) => Promise<boolean>;
+  readonly responds: (member: MemberRecord) => Promise<boolean>;
 }
 
 /**
@@ -154,7 +154,7 @@ async function cancelChange({ registry, plane }: OperatorParts): Promise<Registr
 
 /** @throws ConfigError when there is no such member, it lives, or nobody else is a member */
 async function removeMember(
-  { registry, answers, plane }: OperatorParts,
+  { registry, responds, plane }: OperatorParts,
   name: string,
 ): Promise<RegistryRecord | undefined> {
   const { current } = (await readTopology(registry)).value;
@@ -169,7 +169,7 @@ async function removeMember(
   }
   const isDead = async (): Promise<boolean> => {
     const record = await registry.get(memberKey(name));
-    if (record !== undefined && (await answers(record.value as MemberRecord))) {
+    if (record !== undefined && (await responds(record.value as MemberRecord))) {
       throw new ConfigError(`${name} answers, and has data to hand over: use henge drain ${name}`);
     }
     // Members do not answer a node that is no member. Then the lease shows whether the member lives. A member

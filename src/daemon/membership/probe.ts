@@ -2,7 +2,7 @@
  * Asks another node whether it lives, over its data port, where a worker answers. Each question opens a connection of
  * its own: a node that accepts no connection does not serve.
  */
-import { type MemberRecord, PROBE_MS_MIN, ProbeAnswer, type ProbeResult } from '../../cluster/index.js';
+import { type MemberRecord, PROBE_MS_MIN, ProbeResponse, type ProbeResult } from '../../cluster/index.js';
 import { Opcode, reasonOf, requestFrame } from '../../protocol/index.js';
 import type { NativeCertificates } from '../../store/index.js';
 import { dialPeer, TIMED_OUT } from '../auth/peer-dial.js';
@@ -30,9 +30,9 @@ export async function probeMember(
 ): Promise<ProbeResult> {
   const asked = { certificates: certificates?.native, question: QUESTION, timeoutMs };
   try {
-    const { socket, answer } = await dialPeer({ ...own, address, number, ...asked });
+    const { socket, response } = await dialPeer({ ...own, address, number, ...asked });
     socket.destroy();
-    return ProbeAnswer.parse(JSON.parse(answer.toString()));
+    return ProbeResponse.parse(JSON.parse(response.toString()));
   } catch (error) {
     const { cause } = error as { readonly cause?: NodeJS.ErrnoException };
     if (cause?.code === 'ECONNREFUSED') return 'refused';

@@ -36,10 +36,10 @@ export class RenewalCheck {
   }
 
   async #ask(member: MemberRecord, accepted: Set<string>): Promise<void> {
-    const answer = await probeMember(this.prober, member, undefined, (why) => {
+    const response = await probeMember(this.prober, member, undefined, (why) => {
       if (why.startsWith('TLS')) this.#failures.set(member.name, why);
     });
-    if (typeof answer === 'string') return;
+    if (typeof response === 'string') return;
     accepted.add(member.name);
     this.#failures.delete(member.name);
   }

@@ -13,7 +13,7 @@ import type { Henge } from '../../client/index.js';
 import {
   AliveRecord,
   type ChangeWarning,
-  type CommandAnswer,
+  type CommandResponse,
   ControlPlane,
   countLed,
   installationOf,
@@ -30,7 +30,7 @@ import {
 import { formatHostPort, parseHostPort } from '../../formats/addresses.js';
 import { droppedLines } from '../../formats/wording.js';
 import { withoutBypass } from '../../ring/index.js';
-import { ANSWER_MS_MAX } from '../../status/ask-members.js';
+import { RESPONSE_MS_MAX } from '../../status/ask-members.js';
 import { FailingCalls } from '../../status/failing-calls.js';
 import type { NodeFacts } from '../../status/health.js';
 import { ifLinked } from '../../status/region-warnings.js';
@@ -297,15 +297,15 @@ export class Daemon implements NodeState {
   }
 
   /** @throws ConfigError when the command cannot be done */
-  async operate(command: OperatorCommand, by: Asker): Promise<CommandAnswer> {
+  async operate(command: OperatorCommand, by: Asker): Promise<CommandResponse> {
     if (command.kind === 'plan') return this.#plan(command);
     if (command.kind === 'losses') return this.#listLosses(command.isAcknowledged, by);
     if (command.kind === 'balance') return this.#balancer.balance(command.isDryRun, by);
-    const answers = async (member: MemberRecord): Promise<boolean> =>
+    const responds = async (member: MemberRecord): Promise<boolean> =>
       member.name === this.#prober.self.name || typeof (await probeMember(this.#prober, member)) !== 'string';
     const { registry, log } = this.parts;
     const record = await operate(
-      { registry, log, answers, plane: this.#plane, memories: () => readMemories(this) },
+      { registry, log, responds, plane: this.#plane, memories: () => readMemories(this) },
       command,
       by,
     );
@@ -321,7 +321,7 @@ export class Daemon implements NodeState {
     return warnings;
   }
 
-  async #plan(change: MemberChange): Promise<CommandAnswer> {
+  async #plan(change: MemberChange): Promise<CommandResponse> {
     const { member, weight = 1 } = change;
     checkWeight(weight);
     if (!this.topology.members.some(({ name }) => name === member))
@@ -329,7 +329,7 @@ export class Daemon implements NodeState {
     return { warnings: changeWarnings(this.topology, change, await readPresent(this)) };
   }
 
-  async #listLosses(isAcknowledged: boolean, by: Asker): Promise<CommandAnswer> {
+  async #listLosses(isAcknowledged: boolean, by: Asker): Promise<CommandResponse> {
     if (isAcknowledged) await this.#losses.acknowledge(by);
     // The caller's next `henge status` must show the same.
     this.#supervisor.tellHealth(this.parts.face.health.report);
@@ -412,7 +412,7 @@ export class Daemon implements NodeState {
       isForwarded: config.users !== undefined && membership.previousSecrets.length > 0,
     };
     face.certificates?.follow(() => renewOwn(own, face.certificates?.read()));
-    this.#client = new OwnClient(own, { deadlineMs: ANSWER_MS_MAX });
+    this.#client = new OwnClient(own, { deadlineMs: RESPONSE_MS_MAX });
     face.http.show(this, own);
     face.health.starting('waiting for the registry to show this node as alive');
     await retry(() => this.#tellWhereabouts());

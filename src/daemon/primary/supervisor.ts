@@ -35,8 +35,8 @@ import { type Ports, withPorts } from '../config/ports.js';
 import type {
   Asker,
   FromWorker,
-  OperatorAnswer,
   OperatorOutcome,
+  OperatorResponse,
   ToWorker,
   WorkerBoot,
   WorkerNews,
@@ -139,7 +139,7 @@ export interface SupervisorParts {
   readonly operate: (
     command: OperatorCommand | QuotaCommand | RegionCommand | StopCommand,
     by: Asker,
-  ) => Promise<OperatorAnswer>;
+  ) => Promise<OperatorResponse>;
 }
 
 export class Supervisor {
@@ -300,7 +300,7 @@ export class Supervisor {
       } else if (message.kind === 'topology') {
         this.parts.onTopology(message.topology);
       } else if (message.kind === 'usage') {
-        this.#usage.answered(message.id, message.report);
+        this.#usage.onResponse(message.id, message.report);
       } else if (message.kind === 'operate') {
         void this.#operate(worker, message);
       } else if (message.kind === 'handed-over' || message.kind === 'wake-steward') {
@@ -320,14 +320,14 @@ export class Supervisor {
   }
 
   async #operate(worker: Worker, { id, command, by }: OperateMessage): Promise<void> {
-    const outcome = await this.#answer(command, by).then(
+    const outcome = await this.#respond(command, by).then(
       (status): OperatorOutcome => ({ status }),
       (error: unknown): OperatorOutcome => ({ refusal: reasonOf(error) }),
     );
     if (worker.isConnected()) worker.send({ kind: 'operated', id, outcome } satisfies ToWorker);
   }
 
-  async #answer(command: OperateMessage['command'], by: Asker): Promise<OperatorAnswer> {
+  async #respond(command: OperateMessage['command'], by: Asker): Promise<OperatorResponse> {
     if (command.kind === 'load') return this.load;
     if (command.kind === 'traffic') return addTraffic(this.#places.map(({ traffic }) => traffic));
     return command.kind === 'history' ? this.#history.past : this.parts.operate(command, by);

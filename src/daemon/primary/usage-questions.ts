@@ -4,7 +4,7 @@ import type { UsageReport } from '../../usage/report.js';
 import type { ToWorker } from '../ipc/messages.js';
 
 /** A worker that is silent for this long has died, or is about to be replaced. */
-const ANSWER_MS_MAX = 10_000;
+const RESPONSE_MS_MAX = 10_000;
 
 export class UsageQuestions {
   readonly #waiting = new Map<number, (report: UsageReport | undefined) => void>();
@@ -15,12 +15,12 @@ export class UsageQuestions {
     const id = ++this.#lastId;
     const worker = workers[id % workers.length];
     if (!worker?.isConnected()) return undefined;
-    setTimeout(() => this.answered(id, undefined), ANSWER_MS_MAX).unref();
+    setTimeout(() => this.onResponse(id, undefined), RESPONSE_MS_MAX).unref();
     worker.send({ kind: 'usage', id, within } satisfies ToWorker);
     return new Promise((resolve) => this.#waiting.set(id, resolve));
   }
 
-  answered(id: number, report: UsageReport | undefined): void {
+  onResponse(id: number, report: UsageReport | undefined): void {
     this.#waiting.get(id)?.(report);
     this.#waiting.delete(id);
   }

@@ -13,7 +13,7 @@ import {
 import { reasonOf } from '../../protocol/index.js';
 import { freshId, grant, type Joined, join, RegionRefusal, readReport, Vault } from '../../regions/index.js';
 import { sleep } from '../../regions/surroundings.js';
-import { type RegionAnswer, type Removal, SharingState } from '../../status/region-responses.js';
+import { type RegionResponse, type Removal, SharingState } from '../../status/region-responses.js';
 import { ConfigError } from '../config/config.js';
 import type { Asker } from '../ipc/messages.js';
 import { changeRecord, counterAfter } from '../registry/records.js';
@@ -39,13 +39,13 @@ export async function runCommand(
   parts: RegionsParts,
   command: Command<'follow' | 'region-add' | 'region-remove'>,
   { user, address }: Asker,
-): Promise<RegionAnswer> {
+): Promise<RegionResponse> {
   if (command.kind === 'follow') return follow(parts, command);
-  const answer = command.kind === 'region-add' ? await add(parts, command) : await remove(parts, command.name);
+  const response = command.kind === 'region-add' ? await add(parts, command) : await remove(parts, command.name);
   const what = command.kind === 'region-add' ? `this cluster follows ${command.name}` : `${command.name} is removed`;
   const fields = { event: 'operator', kind: command.kind, region: command.name, user, address };
   parts.log.info(fields, `${user ?? 'an operator'} at ${address}: ${what}`);
-  return answer;
+  return response;
 }
 
 /** Changes the record, as GrantParts describes it. */

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { canRelay, isLinked, type RegionCommand, type RegionsRecord, relayAmong } from '../../cluster/index.js';
 import { FAILOVER_MS_MIN } from '../../protocol/index.js';
-import type { RegionAnswer } from '../../status/region-responses.js';
+import type { RegionResponse } from '../../status/region-responses.js';
 import { regionWarnings } from '../../status/region-warnings.js';
 import { type Knowledge, NO_REGIONS, type RegionsStatus, statusOf } from '../../status/regions.js';
 import type { Asker } from '../ipc/messages.js';
@@ -67,7 +67,7 @@ export class Regions {
   }
 
   /** @throws ConfigError when the command cannot be done */
-  async operate(command: RegionCommand, by: Asker): Promise<RegionAnswer> {
+  async operate(command: RegionCommand, by: Asker): Promise<RegionResponse> {
     if (command.kind === 'regions') return this.status;
     if (command.kind === 'sharing')
       return { counter: this.parts.workersCounter(), canProtect: this.#protectedBytes > 0 };

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AliveRecord, TopologyView } from '../../cluster/index.js';
 import { redundancyOf } from '../../ring/index.js';
-import { type Answers, assess, observeRecords } from '../../status/assessment.js';
+import { assess, observeRecords, type StatsResponses } from '../../status/assessment.js';
 
 /** A scrape waits no longer. Later answers serve the next one. */
 const WAIT_MS_MAX = 500;
@@ -16,16 +16,16 @@ export class UnderReplication {
   #asking: Promise<void> | undefined;
 
   /** `ask` never rejects. */
-  constructor(private readonly ask: () => Promise<Answers>) {}
+  constructor(private readonly ask: () => Promise<StatsResponses>) {}
 
   async count(topology: TopologyView, alive: ReadonlyMap<string, AliveRecord>): Promise<number> {
     const observed = observeRecords(topology, alive);
     const most = redundancyOf(topology, observed).underReplicatedSlots;
     const filled = new Map([...observed].map(([number, one]) => [number, { ...one, isComplete: () => true }]));
     if (most === 0 || most === redundancyOf(topology, filled).underReplicatedSlots) return most;
-    this.#asking ??= this.ask().then((answers) => {
+    this.#asking ??= this.ask().then((responses) => {
       this.#asking = undefined;
-      this.#assessed = { epoch: topology.epoch, slots: assess(topology, answers).underReplicatedSlots };
+      this.#assessed = { epoch: topology.epoch, slots: assess(topology, responses).underReplicatedSlots };
     });
     await Promise.race([this.#asking, sleep(WAIT_MS_MAX, undefined, { ref: false })]);
     return this.#assessed?.epoch === topology.epoch ? Math.min(most, this.#assessed.slots) : most;

@@ -14,7 +14,7 @@ import {
   challengeFeatures,
   Feature,
   Hint,
-  helloAnswerExtras,
+  helloResponseExtras,
   Limit,
   negotiate,
   Opcode,
@@ -44,7 +44,7 @@ import type { WorkerBoot } from '../ipc/messages.js';
 import { Inventory } from './inventory.js';
 import { LargeSlotFinder } from './large-slots.js';
 
-export interface ControlAnswer {
+export interface ControlResponse {
   readonly frame: Buffer;
   /** The guest has been greeted with this answer. */
   readonly isWelcome?: boolean;
@@ -130,7 +130,7 @@ export class Control {
     });
   }
 
-  answer(frame: ControlFrame, guest: Guest): ControlAnswer {
+  respond(frame: ControlFrame, guest: Guest): ControlResponse {
     const { requestId: id, opcode } = frame;
     switch (opcode) {
       case Opcode.HELLO:
@@ -148,7 +148,7 @@ export class Control {
     }
   }
 
-  #hello(frame: ControlFrame, guest: Guest): ControlAnswer {
+  #hello(frame: ControlFrame, guest: Guest): ControlResponse {
     const { requestId: id, extras } = frame;
     if (guest.isGreeted) return last(Status.PROTOCOL_ERROR, id, 'hello was said already');
     guest.name = frame.key.toString();
@@ -171,11 +171,11 @@ export class Control {
 
     guest.isGreeted = true;
     const value = Buffer.from(this.boot.self.name);
-    const answer = responseFrame({ status: Status.OK, id, extras: this.#helloExtras(agreement), value });
-    return { frame: answer, isWelcome: true };
+    const response = responseFrame({ status: Status.OK, id, extras: this.#helloExtras(agreement), value });
+    return { frame: response, isWelcome: true };
   }
 
-  #challengeUser(users: Authenticator, frame: ControlFrame, guest: Guest): ControlAnswer {
+  #challengeUser(users: Authenticator, frame: ControlFrame, guest: Guest): ControlResponse {
     const hello = readUserHello(frame.value);
     if (hello === undefined) {
       return last(Status.REFUSED, frame.requestId, 'this node serves only its users: give a user and a password');
@@ -184,7 +184,7 @@ export class Control {
     return this.#challenge(frame, guest, { hello, challenge: users.challenge(hello) });
   }
 
-  #challengePeer(frame: ControlFrame, guest: Guest): ControlAnswer {
+  #challengePeer(frame: ControlFrame, guest: Guest): ControlResponse {
     const { connection, requestId: id, key } = frame;
     const hello = readUserHello(frame.value);
     if (hello === undefined) return last(Status.PROTOCOL_ERROR, id, "this is not a node's hello");
@@ -210,7 +210,7 @@ export class Control {
     { connection, requestId: id }: ControlFrame,
     guest: Guest,
     said: Omit<Conversation, 'binding'>,
-  ): ControlAnswer {
+  ): ControlResponse {
     guest.conversation = { ...said, binding: this.native.tls(connection)?.binding ?? NOTHING };
     const features = guest.agreement?.features ?? 0;
     const value = challengeFeatures((features & Feature.CERTIFICATE_BINDING) === 0 ? 0 : features);
@@ -226,7 +226,7 @@ export class Control {
     return [value.subarray(0, PROOF_BYTES), { ...said, binding: certificateBinding(certificate) }];
   }
 
-  #authenticate(proved: ControlFrame, guest: Guest): ControlAnswer {
+  #authenticate(proved: ControlFrame, guest: Guest): ControlResponse {
     const { connection, requestId: id } = proved;
     const { node, agreement } = guest;
     if (guest.conversation === undefined || agreement === undefined || guest.isGreeted) {
@@ -241,14 +241,14 @@ export class Control {
     guest.isGreeted = true;
     guest.rights = 'rights' in outcome ? outcome.rights : undefined;
     guest.grant = 'grant' in outcome ? outcome.grant : undefined;
-    const answer = Buffer.concat([outcome.proof, Buffer.from(this.boot.self.name)]);
-    const frame = responseFrame({ status: Status.OK, id, extras: this.#helloExtras(agreement), value: answer });
+    const response = Buffer.concat([outcome.proof, Buffer.from(this.boot.self.name)]);
+    const frame = responseFrame({ status: Status.OK, id, extras: this.#helloExtras(agreement), value: response });
     return { frame, isWelcome: true };
   }
 
   #helloExtras(agreement: Agreement): Buffer {
     const { self, config, cluster } = this.boot;
-    return helloAnswerExtras({
+    return helloResponseExtras({
       ...agreement,
       clusterId: clusterIdOf(cluster),
       nodeNumber: self.number,
@@ -310,7 +310,7 @@ export class Control {
 export const isToldOfSlots = ({ agreement }: Guest): boolean =>
   ((agreement?.features ?? 0) & Feature.HANDED_SLOTS) !== 0;
 
-const last = (status: Status, id: number, sentence: string): ControlAnswer => ({
+const last = (status: Status, id: number, sentence: string): ControlResponse => ({
   frame: textFrame(status, id, sentence),
   isLast: true,
 });

@@ -25,7 +25,7 @@ import type { RedisPort } from './redis-port.js';
 /** How long connections may take to send their last answers. */
 const DRAIN_MS_MAX = 5_000;
 /** Longer than a write waits for its replicas, and twice as long as a forwarded request waits for a silent node. */
-const ANSWER_MS_MAX = 12_000;
+const RESPONSE_MS_MAX = 12_000;
 /** How long the other workers of the node may take to end their feeds. */
 const FEEDS_MS_MAX = 3_000;
 /** How often drain() checks whether clients have left. */
@@ -119,8 +119,8 @@ export class DataPlane {
    */
   async #dismissClients(): Promise<boolean> {
     this.parts.native.dismissClients();
-    const isAllAnswered = await until(() => this.parts.native.waiting() === 0, LOOK_MS, ANSWER_MS_MAX);
-    this.parts.native.sayFarewell(isAllAnswered ? this.parts.control.farewell() : NOTHING);
+    const isNoneOutstanding = await until(() => this.parts.native.waiting() === 0, LOOK_MS, RESPONSE_MS_MAX);
+    this.parts.native.sayFarewell(isNoneOutstanding ? this.parts.control.farewell() : NOTHING);
     const haveLeft = (): boolean => {
       const { clients, forwarders } = this.parts.native.connections();
       return clients + forwarders === 0;
@@ -136,27 +136,27 @@ export class DataPlane {
     // A connection that has said hello is not on the Redis port.
     if (opcode === Opcode.LOGIN && guest.agreement === undefined) void this.parts.redis.login(frame, guest);
     else if (opcode === Opcode.OPERATE) void this.#operate(frame, guest);
-    else this.#answer(frame, guest);
+    else this.#respond(frame, guest);
   }
 
   async #operate(frame: ControlFrame, { rights, user }: Guest): Promise<void> {
     const by = { user, address: this.parts.native.address(frame.connection) };
-    this.parts.native.answer(frame.connection, await this.parts.operators.answer(frame, by, rights));
+    this.parts.native.respond(frame.connection, await this.parts.operators.respond(frame, by, rights));
   }
 
-  #answer(frame: ControlFrame, guest: Guest): void {
+  #respond(frame: ControlFrame, guest: Guest): void {
     const { connection, opcode, requestId } = frame;
-    const { frame: answer, isWelcome, isLast } = this.parts.control.answer(frame, guest);
+    const { frame: response, isWelcome, isLast } = this.parts.control.respond(frame, guest);
     if (isWelcome) {
       const { node = 0, rights, role = Role.CLIENT } = guest;
       // Native code knows a forwarder or a feed by no number, so it may send nothing about replicas.
       const number = role === Role.PEER ? node : 0;
-      const hasRoom = this.parts.native.greet(connection, role, number, answer, rights?.roles, rights?.prefixes);
+      const hasRoom = this.parts.native.greet(connection, role, number, response, rights?.roles, rights?.prefixes);
       if (!hasRoom) this.#refuseClient(connection, requestId);
       return;
     }
     if (opcode === Opcode.SUBSCRIBE) this.parts.native.subscribe(connection, isToldOfSlots(guest));
-    this.parts.native.answer(connection, answer);
+    this.parts.native.respond(connection, response);
     if (isLast) this.parts.native.finish(connection);
   }
 
@@ -164,7 +164,7 @@ export class DataPlane {
     const { clients } = this.parts.native.connections();
     const limit = clients >= this.parts.clientsMax ? '--max-connections' : 'it is out of file descriptors';
     const sentence = `${clients} clients are connected, the most it serves (${limit})`;
-    this.parts.native.answer(connection, textFrame(Status.BUSY, id, sentence));
+    this.parts.native.respond(connection, textFrame(Status.BUSY, id, sentence));
     this.parts.native.finish(connection);
   }
 }

@@ -35,9 +35,9 @@ export class OperatorEndpoint {
   ) {}
 
   /** Resolves to the frame that answers the request; never rejects. */
-  async answer({ requestId: id, value }: ControlFrame, by: Asker, rights: Rights | undefined): Promise<Buffer> {
+  async respond({ requestId: id, value }: ControlFrame, by: Asker, rights: Rights | undefined): Promise<Buffer> {
     const content = contentOf(value.toString());
-    const inspected = this.inspector.answer(id, content, rights);
+    const inspected = this.inspector.respond(id, content, rights);
     if (inspected !== undefined) return inspected;
     const { data: command } = AnyCommand.safeParse(content);
     if (command === undefined) return refusal(id, 'unknown command for operators');

@@ -24,7 +24,7 @@ export function readOwnUsage(
   const topology = { rf, members: [SELF, ...members.slice(1)] } as unknown as Topology;
   const operate = async (_: string, question: object) => {
     // Every inspector knows the question `usage`.
-    const frame = (await inspector.answer(0, question, undefined)) as Buffer;
+    const frame = (await inspector.respond(0, question, undefined)) as Buffer;
     const text = frame.toString('utf8', RESPONSE_HEADER_BYTES);
     if (frame[STATUS_AT] !== Status.OK) throw new Error(text);
     return JSON.parse(text);

@@ -223,7 +223,7 @@ class NodeWorker {
       if (config !== undefined) log.level = config.logLevel;
     } else if (message.kind === 'operated') this.#operators.operated(message.id, message.outcome);
     else if (message.kind === 'handed-over') this.#native.publishSlots(Buffer.from(message.frame, 'base64'));
-    else if (message.kind === 'wake-steward') this.#core.onAnswers();
+    else if (message.kind === 'wake-steward') this.#core.onResponses();
     else if (message.kind === 'usage') void this.#tellUsage(message.id, message.within);
     else if (message.kind === 'drain') this.#drain();
   }

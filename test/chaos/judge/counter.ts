@@ -22,13 +22,13 @@ export interface CounterHistory {
 }
 
 export function judgeCounter({ key, increments, reads }: CounterHistory, costs: Costs): Finding | undefined {
-  const answers = increments.flatMap((increment) =>
+  const responses = increments.flatMap((increment) =>
     increment.outcome === 'ok' && increment.count !== undefined
       ? [{ beganMs: increment.beganMs, endedMs: increment.endedMs, count: increment.count, own: 1 }]
       : [],
   );
   const given = new Set<number>();
-  for (const seen of [...answers, ...reads.map((read) => ({ ...read, own: 0 }))].sort(
+  for (const seen of [...responses, ...reads.map((read) => ({ ...read, own: 0 }))].sort(
     (a, b) => a.endedMs - b.endedMs,
   )) {
     const least =

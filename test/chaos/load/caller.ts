@@ -17,7 +17,7 @@ const OVERDUE_MS = 500;
 /** Bounds the memory for recorded failures when a cluster refuses every call. */
 const FAILURES_MAX = 50_000;
 
-export interface Answer<T> extends Attempt {
+export interface CallResult<T> extends Attempt {
   readonly value: T | undefined;
 }
 
@@ -59,11 +59,11 @@ export class Caller implements Disposable {
     return new Caller(clients, random, given.deadlineMs);
   }
 
-  write<T>(level: string, run: (client: Henge) => Promise<T>): Promise<Answer<T>> {
+  write<T>(level: string, run: (client: Henge) => Promise<T>): Promise<CallResult<T>> {
     return this.#call({ isWrite: true, level }, run);
   }
 
-  read<T>(level: string, run: (client: Henge) => Promise<T>): Promise<Answer<T>> {
+  read<T>(level: string, run: (client: Henge) => Promise<T>): Promise<CallResult<T>> {
     return this.#call({ isWrite: false, level }, run);
   }
 
@@ -93,7 +93,7 @@ export class Caller implements Disposable {
     this.#stalls[Symbol.dispose]();
   }
 
-  async #call<T>(call: Call, run: (client: Henge) => Promise<T>): Promise<Answer<T>> {
+  async #call<T>(call: Call, run: (client: Henge) => Promise<T>): Promise<CallResult<T>> {
     const { isWrite, level, kind } = call;
     const client = this.random.pick(this.clients);
     const stalledMs = this.#stalls.totalMs;

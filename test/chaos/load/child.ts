@@ -12,7 +12,7 @@ const PROCESS = fileURLToPath(new URL('process.js', import.meta.url));
  * Several deadlines in a row, because on a broken cluster every batch takes one. A load that is silent for longer
  * hangs.
  */
-const ANSWER_MS_MAX = 180_000;
+const RESPONSE_MS_MAX = 180_000;
 
 export class LoadProcess implements AsyncDisposable {
   private constructor(private readonly child: ChildProcess) {}
@@ -52,17 +52,17 @@ export class LoadProcess implements AsyncDisposable {
   async #ask(order: LoadOrder): Promise<unknown> {
     const asking = new AbortController();
     const { signal } = asking;
-    const timer = setTimeout(() => asking.abort(), ANSWER_MS_MAX).unref();
+    const timer = setTimeout(() => asking.abort(), RESPONSE_MS_MAX).unref();
     const reply = once(this.child, 'message', { signal });
     const end = once(this.child, 'exit', { signal }).then(() => [{ error: 'the load ended' }]);
     // Both promises may reject, but only the first one is awaited.
     reply.catch(() => undefined);
     end.catch(() => undefined);
     this.child.send(order);
-    const [{ answer, error }] = (await Promise.race([reply, end])) as [{ answer?: unknown; error?: string }];
+    const [{ response, error }] = (await Promise.race([reply, end])) as [{ response?: unknown; error?: string }];
     clearTimeout(timer);
     asking.abort();
     if (error !== undefined) throw new Error(`the load failed: ${error}`);
-    return answer;
+    return response;
   }
 }

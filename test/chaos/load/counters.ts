@@ -45,8 +45,8 @@ export class Counters implements Part {
   }
 
   async #increment({ key, increments }: Counter): Promise<void> {
-    const answer = await this.#caller.write('quorum', (client) => client.increment(key, 1, { ack: 'quorum' }));
-    const { beganMs, endedMs, outcome, value } = answer;
+    const result = await this.#caller.write('quorum', (client) => client.increment(key, 1, { ack: 'quorum' }));
+    const { beganMs, endedMs, outcome, value } = result;
     increments.push({ beganMs, endedMs, outcome, count: value });
   }
 

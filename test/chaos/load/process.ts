@@ -15,7 +15,7 @@ let load: Load | undefined;
 
 process.on('message', (order: LoadOrder) => {
   obey(order).then(
-    (answer) => process.send?.({ answer }),
+    (response) => process.send?.({ response }),
     (error: Error) => process.send?.({ error: error.stack ?? String(error) }),
   );
 });

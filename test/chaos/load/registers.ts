@@ -114,11 +114,11 @@ export class Registers implements Part {
   }
 
   async #read(register: Register, read: ReadLevel, isFinal: boolean): Promise<void> {
-    const answer = await this.#caller.read(read, (client) => this.#options.format.read(client, register.key, read));
-    if (answer.outcome !== 'ok') return;
-    const found = answer.value?.found;
+    const result = await this.#caller.read(read, (client) => this.#options.format.read(client, register.key, read));
+    if (result.outcome !== 'ok') return;
+    const found = result.value?.found;
     if (found !== undefined) this.#hits++;
-    const { beganMs, endedMs, value } = answer;
+    const { beganMs, endedMs, value } = result;
     // The answer for a missing key does not say whether a replica gave it.
     const isDegraded = value?.isDegraded ?? (read === 'primary' && !isFinal);
     register.reads.push({ beganMs, endedMs, found, level: read, isDegraded, isFinal });

@@ -56,7 +56,7 @@ export function describeChannelLibraries(cluster: SharedCluster): void {
       const idsOf = (sockets: readonly { id: string | undefined }[]) => sockets.map(({ id }) => id).sort();
       expect(idsOf(await first.server.fetchSockets())).toEqual(idsOf([ada, bob, eve]));
       expect(idsOf(await second.server.in('red').fetchSockets())).toEqual(idsOf([ada, bob]));
-      second.server.on('ask', (answer: (text: string) => void) => answer('here'));
+      second.server.on('ask', (respond: (text: string) => void) => respond('here'));
       expect(await first.server.serverSideEmitWithAck('ask')).toEqual(['here']);
     });
   });

@@ -31,9 +31,9 @@ export function checkLevelOne(operations: readonly Operation[], facts: Facts): C
 
 function checkAtLeader(key: string, list: readonly Operation[], facts: Facts): Complaint[] {
   if (checkKey(list, facts).length === 0) return [];
-  const answered = list.filter((one) => !isDegraded(one, facts));
-  if (facts.excuses.allow('degradedRead', checkKey(answered, facts).length === 0)) return [];
-  const left = checkBetween([...facts.failoversOf(key), ...lossesOf(key, facts)], answered, facts);
+  const responded = list.filter((one) => !isDegraded(one, facts));
+  if (facts.excuses.allow('degradedRead', checkKey(responded, facts).length === 0)) return [];
+  const left = checkBetween([...facts.failoversOf(key), ...lossesOf(key, facts)], responded, facts);
   return facts.excuses.allow('writeAtOne', left.length === 0) ? [] : left;
 }
 

@@ -44,7 +44,7 @@ export function send(process: Process, region: Region, { name, command, deadline
     const node = nodes.find((one) => one.name === name);
     if (node === undefined) return reject(new Error('no member is present'));
     const timer = setTimeout(() => reject(new Error(`${name} does not answer`)), deadlineMs);
-    const answer = (given: unknown): void =>
+    const respond = (given: unknown): void =>
       carry(name, process.host, () =>
         process.enter(() => {
           clearTimeout(timer);
@@ -53,8 +53,8 @@ export function send(process: Process, region: Region, { name, command, deadline
       );
     carry(process.host, name, () => {
       const desk = region.desks.get(node);
-      if (desk === undefined) answer(new Error(`${name} is down`));
-      else desk.operate(command, answer);
+      if (desk === undefined) respond(new Error(`${name} is down`));
+      else desk.operate(command, respond);
     });
   });
 }

@@ -24,7 +24,7 @@ const CRASH_CHECK_MS = 20;
 export class Primary implements Desk {
   readonly #process: Process;
   readonly #regions: Regions;
-  readonly #open = new Set<(answer: unknown) => void>();
+  readonly #open = new Set<(response: unknown) => void>();
   #thread: RelayThread | undefined;
   #cache: Henge | undefined;
   #isPaused = false;
@@ -89,9 +89,9 @@ export class Primary implements Desk {
     for (const done of this.#open) done(new Error(`${node.name} has died`));
   }
 
-  operate(command: RegionCommand, done: (answer: unknown) => void): void {
+  operate(command: RegionCommand, done: (response: unknown) => void): void {
     this.#open.add(done);
-    const end = (answer: unknown) => this.#open.delete(done) && done(answer);
+    const end = (response: unknown) => this.#open.delete(done) && done(response);
     this.#process.enter(() => void this.#regions.operate(command, { address: '' }).then(end, end));
   }
 

@@ -10,7 +10,7 @@ export interface Desk extends Relaying {
   readonly hasRelay: boolean;
   readonly plane: ControlPlane;
   /** `done` gets the response or an error, also if the process dies first. */
-  operate(command: RegionCommand, done: (answer: unknown) => void): void;
+  operate(command: RegionCommand, done: (response: unknown) => void): void;
 }
 
 export interface Region {

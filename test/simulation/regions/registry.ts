@@ -6,8 +6,8 @@ import type { PutOutcome, Stored } from '../world/registry.js';
 import type { Process } from './process.js';
 
 export function registryOf({ name, world }: SimNode, process: Process, plane: ControlPlane): RecordStore {
-  const asked = <T>(ask: (done: (answer: T) => void) => void): Promise<T> =>
-    new Promise((resolve) => ask((answer) => process.enter(() => resolve(answer))));
+  const asked = <T>(ask: (done: (response: T) => void) => void): Promise<T> =>
+    new Promise((resolve) => ask((response) => process.enter(() => resolve(response))));
   return {
     location: 'the registry',
     async get(key) {

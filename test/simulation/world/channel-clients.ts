@@ -206,8 +206,8 @@ export class RedisSubscriber implements Subscriber {
     this.#client.send([{ commands: [['PING']], ended }]);
   }
 
-  #send(words: readonly string[], answered: () => void): void {
-    this.#client.send([{ commands: [words], ended: ({ outcome }) => outcome === 'ok' && answered() }]);
+  #send(words: readonly string[], onResponse: () => void): void {
+    this.#client.send([{ commands: [words], ended: ({ outcome }) => outcome === 'ok' && onResponse() }]);
   }
 
   #pushed(words: readonly Reply[]): void {

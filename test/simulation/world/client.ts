@@ -1,5 +1,5 @@
 /** The real client on the virtual network. Only its sockets, its clock and its timers are replaced. */
-import { AnswerKind, copyOfDraft, type Draft } from '../../../src/client/calls/call.js';
+import { copyOfDraft, type Draft, ResultKind } from '../../../src/client/calls/call.js';
 import { type ConnectOptions, Henge, HengeError } from '../../../src/client/index.js';
 import { type LockEnvironment, realEnvironment } from '../../../src/client/locks/environment.js';
 import { LOCK_MARK } from '../../../src/client/locks/store.js';
@@ -167,7 +167,7 @@ class SimFleet extends Fleet {
   override issue(draft: Draft): Promise<unknown> {
     if (draft.opcode === Opcode.SET || draft.opcode === Opcode.DELETE) {
       draft.flags |= RequestFlag.WANT_META;
-      draft.answer = AnswerKind.STORED;
+      draft.resultKind = ResultKind.STORED;
     }
     if (typeof draft.key === 'string') draft.key = placed(draft.key);
     const { world, random, client } = this.sim;

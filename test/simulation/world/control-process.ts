@@ -164,8 +164,8 @@ export class ControlProcess {
   /**
    * Wraps a callback for the registry's answer: it waits while the process is paused, and never runs in a dead process.
    */
-  #guarded<T>(done: (answer: T) => void): (answer: T) => void {
-    return (answer) => void this.#later(0, () => done(answer));
+  #guarded<T>(done: (response: T) => void): (response: T) => void {
+    return (response) => void this.#later(0, () => done(response));
   }
 
   #readTopology(): void {

@@ -8,7 +8,7 @@ import {
   frameBytes,
   helloExtras,
   Opcode,
-  readHelloAnswer,
+  readHelloResponse,
   readResponse,
   requestFrame,
 } from '../../../src/protocol/index.js';
@@ -66,7 +66,7 @@ function handshake(end: End, timeout: Event, dialler: Dialler): EndEvents {
       received = Buffer.concat([received, bytes]);
       const length = frameBytes(received, 0);
       if (length === undefined || received.length < length) return;
-      const welcome = readHelloAnswer(readResponse(received, 0).extras);
+      const welcome = readHelloResponse(readResponse(received, 0).extras);
       if (welcome === undefined) return fail('refused hello');
       timeout.isCancelled = true;
       events = dialler.welcomed(end, welcome.features);

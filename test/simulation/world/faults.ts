@@ -80,7 +80,7 @@ export class Faults {
     for (const undo of [...this.#undo]) undo();
     this.world.network.mendAll();
     this.world.registry.faults.unreachable.clear();
-    Object.assign(this.world.registry.faults, { delayMs: 0.5, watchDelayMs: 1, answerLostChance: 0 });
+    Object.assign(this.world.registry.faults, { delayMs: 0.5, watchDelayMs: 1, responseLostChance: 0 });
     for (const node of this.world.nodes) {
       node.resume();
       if (node.hasLeft) continue;

@@ -20,13 +20,13 @@ const WATCH_ENDED = responseFrame({ status: Status.OK, id: 0, extras: Buffer.all
 
 export class EntryBugs {
   /** The chunks that went out on each forwarding connection since its last answer. */
-  readonly #unanswered = new Map<Socket, Buffer[]>();
+  readonly #outstanding = new Map<Socket, Buffer[]>();
 
   constructor(private readonly node: Machine) {}
 
   received(socket: Socket, bytes: Buffer): Buffer {
     const { mutations } = this.node.world;
-    this.#unanswered.delete(socket);
+    this.#outstanding.delete(socket);
     if (socket.kind !== 'redis') return bytes;
     if (mutations.has('watchIgnored')) return replaced(bytes, WATCH, '*1\r\n$$4\r\nPING\r\n');
     if (mutations.has('popKeeps')) return replaced(bytes, POP, '*4\r\n$$6\r\nZRANGE\r\n$1$$1\r\n0\r\n$$1\r\n0\r\n');
@@ -37,7 +37,7 @@ export class EntryBugs {
   sent(socket: Socket, bytes: Buffer): Buffer {
     const { mutations } = this.node.world;
     if (socket.kind === 'forwarding' && mutations.has('entryRepeats')) {
-      this.#unanswered.set(socket, [...(this.#unanswered.get(socket) ?? []), bytes]);
+      this.#outstanding.set(socket, [...(this.#outstanding.get(socket) ?? []), bytes]);
     }
     if (socket.kind === 'forwarding' && mutations.has('repeatUnguarded'))
       return replaced(bytes, GUARD, `$1${'\x7f'.repeat(12)}`);
@@ -54,7 +54,7 @@ export class EntryBugs {
 
   /** Repeats the lost requests on a connection of their own, so that their answers confuse nobody. */
   lost(socket: Socket): void {
-    const chunks = this.#unanswered.get(socket);
+    const chunks = this.#outstanding.get(socket);
     if (chunks === undefined) return;
     dial(this.node, `${socket.end.remoteHost}:7411`, Role.FORWARDER, {
       isDead: () => false,

@@ -113,7 +113,7 @@ export class Moves {
   }
 
   /** A node has answered these frames of another node, which may have handed slots over to it. */
-  answered(node: Named, native: NativeWorker, bytes: Buffer): void {
+  onResponse(node: Named, native: NativeWorker, bytes: Buffer): void {
     for (const frame of framesOf(bytes)) {
       if (opcodeOf(frame) === Opcode.HANDOVER) this.#led(node, native, readRequest(frame, 0).value);
     }

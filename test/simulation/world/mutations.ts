@@ -209,7 +209,7 @@ export function mutatedReplies(bytes: Buffer, mutations: Mutations): Buffer {
 }
 
 /** Rewrites the native code's responses to a peer. */
-export function mutatedAnswers(bytes: Buffer, mutations: Mutations): Buffer {
+export function mutatedResponses(bytes: Buffer, mutations: Mutations): Buffer {
   if (!mutations.has('acknowledgeStale') && !mutations.has('secondLeader')) return bytes;
   return replaceStatus(bytes, Status.STALE, Status.OK);
 }
@@ -230,9 +230,9 @@ export function mutatedView(view: TopologyView, mutations: Mutations): TopologyV
 }
 
 /** Rewrites a topology for a client. With `secondLeader`, half of them take each slot's second copy for its leader. */
-export function mutatedTold(answer: Buffer, client: string | undefined, mutations: Mutations): Buffer {
-  const frame = readResponse(answer, 0);
-  if (!mutations.has('secondLeader') || Number(client?.slice(1)) % 2 !== 1 || frame.value.length === 0) return answer;
+export function mutatedTold(response: Buffer, client: string | undefined, mutations: Mutations): Buffer {
+  const frame = readResponse(response, 0);
+  if (!mutations.has('secondLeader') || Number(client?.slice(1)) % 2 !== 1 || frame.value.length === 0) return response;
   const view = JSON.parse(frame.value.toString()) as TopologyView;
   const { table, nextTable } = view;
   const told = { ...view, table: withSecondFirst(table), ...(nextTable && { nextTable: withSecondFirst(nextTable) }) };
@@ -335,7 +335,7 @@ export function mutatedCore(core: ClusterSide, mutations: Mutations): ClusterSid
       frame.opcode === Opcode.DIGESTS
         ? responseFrame({ status: Status.BUSY, id: frame.requestId })
         : core.onControl(frame),
-    onAnswers: () => core.onAnswers(),
+    onResponses: () => core.onResponses(),
     onBehind: (epoch, nodeNumber) => core.onBehind(epoch, nodeNumber),
     onDial: (dial) => core.onDial(dial),
     lost: (connection) => core.lost(connection),

@@ -105,21 +105,21 @@ export class RedisClient {
       this.open--;
       const text = `${this.name} at ${this.#entry?.name}: ${commands.map((words) => words.join(' ')).join('; ')}`;
       this.world.note(`redis ${text} -> ${replies.join('; ')}`);
-      const isAnswered = replies.length === commands.length;
+      const hasResponse = replies.length === commands.length;
       const last = replies.at(-1);
       if (lackedScript && last instanceof Error && last.message.startsWith('NOSCRIPT')) {
         lackedScript();
         return;
       }
       const lacksKey = mayLackKey && last instanceof Error && last.message === 'ERR no such key';
-      const answered = (): Ended<Reply> => (lacksKey ? { outcome: 'failed' } : this.#answered(replies, text));
-      const outcome = isAnswered ? answered() : this.#unanswered(sent.beganMs, text);
-      ended(outcome, { ...sent, endedMs: schedule.nowMs, isUnread: !isAnswered && this.run.isCalm });
+      const fromReplies = (): Ended<Reply> => (lacksKey ? { outcome: 'failed' } : this.#withResponse(replies, text));
+      const outcome = hasResponse ? fromReplies() : this.#withoutResponse(sent.beganMs, text);
+      ended(outcome, { ...sent, endedMs: schedule.nowMs, isUnread: !hasResponse && this.run.isCalm });
     };
     return { commands, done };
   }
 
-  #answered(replies: readonly Reply[], text: string): Ended<Reply> {
+  #withResponse(replies: readonly Reply[], text: string): Ended<Reply> {
     const { world } = this;
     const errors = replies.flat().filter((reply) => reply instanceof Error);
     world.sometimes(this.untilDismissalMs < -ARRIVAL_MS_MAX, 'a stopping entry answered a Redis command');
@@ -133,7 +133,7 @@ export class RedisClient {
     return { outcome: isInDoubt ? 'unknown' : 'failed' };
   }
 
-  #unanswered(beganMs: number, text: string): Ended<Reply> {
+  #withoutResponse(beganMs: number, text: string): Ended<Reply> {
     if (!this.run.isCalm) return { outcome: 'unknown' };
     const readUntilMs = (this.#entry?.dismissedAtMs ?? Number.POSITIVE_INFINITY) - ARRIVAL_MS_MAX;
     if (beganMs < readUntilMs) this.world.violation(`the entry read and did not answer ${text}`);

@@ -42,9 +42,9 @@ export function registryFaults(world: World, random: Random, { pick, mendAfter, 
       name: 'registry answers lost',
       meanPauseMs: 1_000,
       run: () => {
-        world.registry.faults.answerLostChance = 0.5;
+        world.registry.faults.responseLostChance = 0.5;
         mendAfter(2_000, () => {
-          world.registry.faults.answerLostChance = 0;
+          world.registry.faults.responseLostChance = 0;
         });
       },
     },

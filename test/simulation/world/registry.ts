@@ -25,7 +25,7 @@ export interface RegistryFaults {
   delayMs: number;
   watchDelayMs: number;
   /** The chance that a request is carried out but its answer is lost. */
-  answerLostChance: number;
+  responseLostChance: number;
 }
 
 export type PutOutcome = { readonly kind: 'put'; readonly revision: number } | { readonly kind: 'refused' | 'unknown' };
@@ -47,7 +47,7 @@ export class RegistryModel {
     lateMs: new Map(),
     delayMs: 0.5,
     watchDelayMs: 1,
-    answerLostChance: 0,
+    responseLostChance: 0,
   };
   readonly #records = new Map<string, Stored>();
   readonly #leases = new Map<number, LeaseState>();
@@ -256,16 +256,16 @@ export class RegistryModel {
     });
   }
 
-  #ask<T>(host: string, apply: () => T | 'unreachable', done: (answer: T | 'unreachable') => void): void {
+  #ask<T>(host: string, apply: () => T | 'unreachable', done: (response: T | 'unreachable') => void): void {
     const delay = (): number => this.faults.delayMs * (0.5 + this.random.next()) + (this.faults.lateMs.get(host) ?? 0);
     this.schedule.after(delay(), () => {
       if (this.faults.unreachable.has(host)) {
         this.schedule.after(500, () => done('unreachable'));
         return;
       }
-      const answer = apply();
-      const isLost = this.random.chance(this.faults.answerLostChance);
-      this.schedule.after(delay(), () => done(isLost || this.faults.unreachable.has(host) ? 'unreachable' : answer));
+      const response = apply();
+      const isLost = this.random.chance(this.faults.responseLostChance);
+      this.schedule.after(delay(), () => done(isLost || this.faults.unreachable.has(host) ? 'unreachable' : response));
     });
   }
 }

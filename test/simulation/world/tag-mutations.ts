@@ -1,5 +1,5 @@
 /** Planted bugs of tags (mutations.ts lists them), at the place where the client issues its requests. */
-import { AnswerKind, type Draft, ReadFlag } from '../../../src/client/calls/call.js';
+import { type Draft, ReadFlag, ResultKind } from '../../../src/client/calls/call.js';
 import { NEVER } from '../../../src/client/tags/options.js';
 import { Opcode, RequestFlag, VERSION_BYTES } from '../../../src/protocol/index.js';
 import type { Mutations } from './mutations.js';
@@ -10,7 +10,7 @@ const KIND = /henge:(clock|group|tag)/;
 export function mutatedIssue(draft: Draft, mutations: Mutations, issue: () => Promise<unknown>): Promise<unknown> {
   const kind = mutations.size === 0 ? undefined : KIND.exec(String(draft.key))?.[1];
   if (kind === undefined) return issue();
-  const { opcode, flags, answer } = draft;
+  const { opcode, flags, resultKind } = draft;
   const isRead = opcode === Opcode.GET;
   if (mutations.has('groupKept') && opcode === Opcode.DELETE && kind === 'group') return Promise.resolve(true);
   if (mutations.has('invalidateAtOne') && !isRead) draft.flags &= ~RequestFlag.LEVEL_MASK;
@@ -22,6 +22,6 @@ export function mutatedIssue(draft: Draft, mutations: Mutations, issue: () => Pr
     draft.extrasBytes -= VERSION_BYTES;
   }
   if (mutations.has('staleForGood') && isReplacing && !isRefill) draft.extras.fill(0, 0, 8);
-  const isMarkerRead = isRead && kind === 'tag' && answer === AnswerKind.VALUE;
+  const isMarkerRead = isRead && kind === 'tag' && resultKind === ResultKind.VALUE;
   return mutations.has('missingIsValid') && isMarkerRead ? issue().then((text) => text ?? NEVER + NEVER) : issue();
 }

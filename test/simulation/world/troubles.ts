@@ -184,8 +184,8 @@ export class Troubles {
   #isHindered(node: SimNode): boolean {
     const { registry, schedule, options } = this.world;
     if (node.livingWorkers < options.workers || !node.hasControl || node.isDeaf || node.isClockStepped) return true;
-    const { unreachable, delayMs, answerLostChance } = registry.faults;
-    if (unreachable.has(node.name) || delayMs > 1 || answerLostChance > 0) return true;
+    const { unreachable, delayMs, responseLostChance } = registry.faults;
+    if (unreachable.has(node.name) || delayMs > 1 || responseLostChance > 0) return true;
     return (this.#hinderedUntilMs.get(node.name) ?? -1) >= schedule.nowMs;
   }
 }

@@ -9,7 +9,7 @@ import { Dispatcher, WorkerCore } from '../../../src/cluster/index.js';
 import { slotsWhere } from '../../../src/cluster/worker/slot-bits.js';
 import { Control, isToldOfSlots } from '../../../src/daemon/worker/control.js';
 import {
-  helloAnswerExtras,
+  helloResponseExtras,
   negotiate,
   Opcode,
   Role,
@@ -29,12 +29,12 @@ import { sealShort } from './health-mutations.js';
 import {
   forgetMissed,
   type Mutations,
-  mutatedAnswers,
   mutatedCore,
   mutatedNative,
   mutatedPeerRequests,
   mutatedReplies,
   mutatedRequests,
+  mutatedResponses,
   mutatedTold,
   mutatedView,
   sealLong,
@@ -201,7 +201,7 @@ export class SimWorker {
   }
 
   wakeSteward(): void {
-    this.#soon(() => this.core.onAnswers());
+    this.#soon(() => this.core.onResponses());
   }
 
   /** Takes a message that another worker sent through the primary process. */
@@ -341,7 +341,7 @@ export class SimWorker {
     const bytes = this.#channelBugs.sent(socket, written);
     if (socket.kind === 'feed') return bytes;
     const { isGreeted, number } = socket.guest;
-    if (number !== 0) return mutatedAnswers(bytes, this.#mutations);
+    if (number !== 0) return mutatedResponses(bytes, this.#mutations);
     if (socket.linkedNumber !== 0) {
       const { members } = this.#view;
       const isToDemoted = members.some((one) => one.number === socket.linkedNumber && one.isDemoted);
@@ -384,7 +384,7 @@ export class SimWorker {
     else if (socket.kind !== 'feed') bytes = this.#bugs.received(socket, arrived);
     if (this.#mutations.has('undoubled') && number !== 0) this.#takeUndoubled(connection, bytes);
     else this.#execute(connection, number === 0 ? bytes : mutatedPeerRequests(bytes, this.#mutations));
-    if (number !== 0) this.#node.world.moves.answered(this.#node, this.native, bytes);
+    if (number !== 0) this.#node.world.moves.onResponse(this.#node, this.native, bytes);
     this.#settle();
   }
 
@@ -436,14 +436,14 @@ export class SimWorker {
       // Real peers prove their identity; simulated ones only state it.
       if (hello.role === Role.PEER) guest.number = Number(frame.key.toString());
       if (hello.role === Role.FEED) (this.#sockets.get(connection) as Socket).kind = 'feed';
-      const extras = helloAnswerExtras({ ...agreement, nodeNumber: 0, epoch: 0, valueBytesMax: 0, frameBytesMax: 0 });
+      const extras = helloResponseExtras({ ...agreement, nodeNumber: 0, epoch: 0, valueBytesMax: 0, frameBytesMax: 0 });
       this.native.greet(connection, hello.role, guest.number, responseFrame({ status: Status.OK, id, extras }));
     } else if (this.#node.world.isDeaf(nodeNumber)) {
-      this.native.answer(connection, responseFrame({ status: Status.REFUSED, id }));
+      this.native.respond(connection, responseFrame({ status: Status.REFUSED, id }));
     } else {
-      const { frame: answer, isWelcome } = this.#control.answer(frame, guest);
-      if (isWelcome) this.native.greet(connection, Role.CLIENT, 0, answer);
-      else this.native.answer(connection, mutatedTold(answer, guest.name, this.#mutations));
+      const { frame: response, isWelcome } = this.#control.respond(frame, guest);
+      if (isWelcome) this.native.greet(connection, Role.CLIENT, 0, response);
+      else this.native.respond(connection, mutatedTold(response, guest.name, this.#mutations));
       if (opcode === Opcode.SUBSCRIBE) this.native.subscribe(connection, isToldOfSlots(guest));
     }
   }

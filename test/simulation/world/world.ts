@@ -316,8 +316,8 @@ export class World implements SimWorld {
           received: (bytes) => {
             received = Buffer.concat([received, bytes]);
             for (let length = frameBytes(received, 0); length !== undefined && received.length >= length; ) {
-              const answer = readResponse(received, 0);
-              if (answer.id === 2 && answer.status === Status.OK) end(JSON.parse(answer.value.toString()));
+              const response = readResponse(received, 0);
+              if (response.id === 2 && response.status === Status.OK) end(JSON.parse(response.value.toString()));
               received = received.subarray(length);
               length = frameBytes(received, 0);
             }

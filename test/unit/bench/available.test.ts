@@ -9,16 +9,16 @@ const silence = () => new Promise<string>(() => undefined);
 test('a read is sent again after a failure and after silence, and no more after its answer', async () => {
   const attempt = vi.fn(async () => 'value');
   attempt.mockRejectedValueOnce(new Error('closed')).mockImplementationOnce(silence);
-  const answer = persist(attempt, 100);
+  const response = persist(attempt, 100);
   await vi.advanceTimersByTimeAsync(2 * DEADLINE_MS);
-  expect(await answer).toBe('value');
+  expect(await response).toBe('value');
   expect(attempt).toHaveBeenCalledTimes(3);
 });
 
 test('a silent write is sent once, and fails at the deadline', async () => {
   const attempt = vi.fn(silence);
-  const answer = persist(attempt).catch((error: Error) => error.message);
+  const response = persist(attempt).catch((error: Error) => error.message);
   await vi.advanceTimersByTimeAsync(DEADLINE_MS);
-  expect(await answer).toBe('the deadline has passed');
+  expect(await response).toBe('the deadline has passed');
   expect(attempt).toHaveBeenCalledTimes(1);
 });

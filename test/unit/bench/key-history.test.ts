@@ -86,7 +86,7 @@ describe('a register', () => {
 function counterAt(count: number): KeyHistory {
   const history = new KeyHistory('counter');
   history.acknowledged(set(0));
-  for (let answer = 1; answer <= count; answer++) expect(history.added(answer)).toBe('right');
+  for (let response = 1; response <= count; response++) expect(history.added(response)).toBe('right');
   return history;
 }
 

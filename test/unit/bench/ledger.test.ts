@@ -84,10 +84,10 @@ it.each(['register', 'counter'])('a %s allows the possible values and no other (
 });
 
 function begin(ledger: Ledger, kind: 'set' | 'delete' | 'add', number: number): Write {
-  let answer = (): void => undefined;
+  let respond = (): void => undefined;
   const send = async () => {
     await new Promise<void>((resolve) => {
-      answer = resolve;
+      respond = resolve;
     });
     if (write.outcome !== 'acknowledged') throw failure(write.outcome === 'unknown');
   };
@@ -96,7 +96,7 @@ function begin(ledger: Ledger, kind: 'set' | 'delete' | 'add', number: number): 
     state: kind === 'set' ? number : undefined,
     outcome: 'open',
     end: () => {
-      answer();
+      respond();
       return ended;
     },
   };

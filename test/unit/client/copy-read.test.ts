@@ -28,7 +28,12 @@ function run(copies: readonly Copy[], needed: number): { state: string; newest: 
     if (copy === undefined) throw new Error('the read waits for nobody');
     if (copy.fails) read.failed(copy);
     else
-      read.answered(copy, { isLacking: false, version: versionText(copy.version), isMiss: copy.isMiss, answer: copy });
+      read.onResponse(copy, {
+        isLacking: false,
+        version: versionText(copy.version),
+        isMiss: copy.isMiss,
+        response: copy,
+      });
   }
   return { state: read.state, newest: read.newest, asked };
 }
@@ -69,16 +74,16 @@ describe('a read of several copies', () => {
     const copy = fc.record({ version: fc.nat({ max: 5 }), isMiss: fc.boolean(), fails: fc.boolean() });
     forAll(fc.array(copy, { maxLength: 6 }), fc.integer({ min: 1, max: 4 }), (copies, needed) => {
       const { state, newest } = run(copies, needed);
-      const answering = copies.filter(({ fails }) => !fails).slice(0, needed);
-      expect(state).toBe(answering.length < needed ? 'short' : 'done');
-      if (state === 'done') expect(newest?.version).toBe(Math.max(...answering.map(({ version }) => version)));
+      const responding = copies.filter(({ fails }) => !fails).slice(0, needed);
+      expect(state).toBe(responding.length < needed ? 'short' : 'done');
+      if (state === 'done') expect(newest?.version).toBe(Math.max(...responding.map(({ version }) => version)));
     });
   });
 
   describe('during a change of members', () => {
     const said = (version: number, isLacking: boolean) => {
-      const answer = { version: versionText(version), isMiss: false, isLacking };
-      return { ...answer, answer: version };
+      const response = { version: versionText(version), isMiss: false, isLacking };
+      return { ...response, response: version };
     };
     const quotas = [
       { copies: ['b'], needed: 1, mayLack: false },
@@ -88,16 +93,16 @@ describe('a read of several copies', () => {
     it('asks copies of both lists, and a copy that is not in sync counts for the next list', () => {
       const read = new CopyRead<string, number>(quotas);
       expect([read.next(), read.next(), read.next()]).toEqual(['b', 'c', undefined]);
-      read.answered('b', said(1, false));
+      read.onResponse('b', said(1, false));
       expect(read.state).toBe('waiting');
-      read.answered('c', said(2, true));
+      read.onResponse('c', said(2, true));
       expect([read.state, read.newest]).toEqual(['done', 2]);
     });
 
     it('is short if the copies of the old list are not in sync', () => {
       const read = new CopyRead<string, number>(quotas);
       while (read.next() !== undefined);
-      read.answered('b', said(1, true));
+      read.onResponse('b', said(1, true));
       expect(read.state).toBe('short');
     });
 
@@ -105,7 +110,7 @@ describe('a read of several copies', () => {
       const both = quotas.map((quota) => ({ ...quota, copies: ['b', ...quota.copies.filter((copy) => copy !== 'b')] }));
       const read = new CopyRead<string, number>(both);
       expect([read.next(), read.next()]).toEqual(['b', undefined]);
-      read.answered('b', said(1, false));
+      read.onResponse('b', said(1, false));
       expect(read.state).toBe('done');
     });
   });

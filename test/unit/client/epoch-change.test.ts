@@ -155,9 +155,9 @@ it('scans every key, although its leader changes between the walks of two nodes'
 
 it('asks for an announced topology again after a partition, although no request is redirected', async () => {
   const news = nextTopology();
-  let unanswered = 0;
+  let outstanding = 0;
   for (const { name } of cluster.servers) {
-    cluster.disturb(name, ({ opcode }) => (opcode === Opcode.TOPOLOGY && ++unanswered <= 3 ? 'ignore' : undefined));
+    cluster.disturb(name, ({ opcode }) => (opcode === Opcode.TOPOLOGY && ++outstanding <= 3 ? 'ignore' : undefined));
   }
   const server = cluster.server('a');
   for (const one of cluster.servers) one.topology = { ...one.topology, epoch: 2 };

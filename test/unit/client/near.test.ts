@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { momentAt } from '../../../src/client/base/moment.js';
-import type { Kept } from '../../../src/client/calls/answer.js';
+import type { Kept } from '../../../src/client/calls/response.js';
 import { itemOf } from '../../../src/client/near/item.js';
 import { Near } from '../../../src/client/near/near.js';
 import { fakeHenge } from '../../../src/client/testing/index.js';
@@ -21,13 +21,13 @@ beforeEach(() => {
   near.gap(true);
 });
 
-const answer = (value: unknown, more: Partial<Kept> = {}): Kept => {
+const keptOf = (value: unknown, more: Partial<Kept> = {}): Kept => {
   const { encoding, bytes } = encodeAtOnce(value);
   return { encoding, bytes: Buffer.from(bytes), ttlMs: Number.POSITIVE_INFINITY, isFromLeader: true, ...more };
 };
 
 const read = (key: string, value: unknown, more?: Partial<Kept>): Promise<unknown> =>
-  near.get(key, async () => answer(value, more));
+  near.get(key, async () => keptOf(value, more));
 
 /** Whether a read is answered without asking a node. */
 async function isKept(key: string): Promise<boolean> {
@@ -65,7 +65,7 @@ describe('a value that was read', () => {
     for (const change of [() => near.happened(EventKind.WRITTEN, Buffer.from('key')), () => near.gap(true)]) {
       await near.get('key', async () => {
         change();
-        return answer('old');
+        return keptOf('old');
       });
       expect(await isKept('key')).toBe(false);
     }
@@ -141,7 +141,7 @@ describe('a full near cache', () => {
 
 describe('the memory of the near cache', () => {
   it("holds no slice of Node's pool", () => {
-    const { kept, bytes } = itemOf(answer({ name: 'Ada Lovelace' }));
+    const { kept, bytes } = itemOf(keptOf({ name: 'Ada Lovelace' }));
     expect(kept?.bytes.buffer.byteLength).toBe(bytes);
   });
 

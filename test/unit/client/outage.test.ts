@@ -250,9 +250,9 @@ describe('a client that is made before its cache', () => {
   });
 
   it('can be closed like any other: open calls get a second to finish', async () => {
-    const unanswered = make();
-    const failing = unanswered.get('k').catch(({ code }: HengeError) => code);
-    await unanswered.close();
+    const pending = make();
+    const failing = pending.get('k').catch(({ code }: HengeError) => code);
+    await pending.close();
     expect(await failing).toBe('UNREACHABLE');
 
     await startNode();

@@ -30,7 +30,7 @@ const written = (number: number, key: string): Buffer => {
 };
 
 /** Answers every WATCH; `more` follows the second answer. From the `silentFrom`th on there is no answer. */
-function answerWatches(more: readonly Buffer[], silentFrom: number): void {
+function respondToWatches(more: readonly Buffer[], silentFrom: number): void {
   let count = 0;
   server.intercept = ({ opcode, id }) => {
     if (opcode !== Opcode.WATCH) return 'serve';
@@ -40,7 +40,7 @@ function answerWatches(more: readonly Buffer[], silentFrom: number): void {
 }
 
 it("reports a gap if the events' numbers are not consecutive", async () => {
-  answerWatches([written(0, 'a'), written(1, 'b'), written(3, 'c')], Number.POSITIVE_INFINITY);
+  respondToWatches([written(0, 'a'), written(1, 'b'), written(3, 'c')], Number.POSITIVE_INFINITY);
   client = await Henge.connect({ seeds: server.address });
   const events: KeyEvent[] = [];
   for await (const event of client.watch()) if (events.push(event) === 5) break;
@@ -49,7 +49,7 @@ it("reports a gap if the events' numbers are not consecutive", async () => {
 });
 
 it("treats a node's silence as a gap, and keeps no near values meanwhile", async () => {
-  answerWatches([], 3);
+  respondToWatches([], 3);
   client = await Henge.connect({ seeds: server.address, near: true });
   const before = client.metrics().near.hits;
   await client.set('key', 'value');

@@ -1,6 +1,6 @@
 /** A node whose memory or program is broken sends anything. The other nodes must neither end nor stop serving. */
 import { afterEach, expect, it } from 'vitest';
-import { staleAnswer } from '../../../src/cluster/worker/peer-frames.js';
+import { staleResponse } from '../../../src/cluster/worker/peer-frames.js';
 import { frameBytes, REQUEST_HEADER_BYTES, RESPONSE_HEADER_BYTES, Status } from '../../../src/protocol/index.js';
 import { Copies } from '../../support/copies.js';
 import { seededRandom } from '../../support/seeded-random.js';
@@ -29,7 +29,7 @@ it('a slot is led again although a broken node named an epoch that nobody else h
   copies = new Copies(['a', 'b'], 2);
   const key = KEYS.find((each) => copies.leaderOf(each) === 1) as string;
   const isAcknowledgement = (bytes: Buffer) => bytes.length === RESPONSE_HEADER_BYTES;
-  copies.node(2).spoil = (bytes) => (isAcknowledgement(bytes) ? staleAnswer(bytes.readUInt32LE(8), 5) : bytes);
+  copies.node(2).spoil = (bytes) => (isAcknowledgement(bytes) ? staleResponse(bytes.readUInt32LE(8), 5) : bytes);
   expect(copies.set(key, 'old')).toBe(Status.OK);
   expect(copies.set(key, 'new')).toBe(Status.NOT_READY);
   copies.node(2).spoil = (bytes) => bytes;

@@ -38,10 +38,12 @@ it('a receiver that may run short of memory is sent the items in use first', () 
 it('a receiver of a release that does not report its free memory is sent the items in use first', () => {
   filled(['a'], 300);
   for (const { native } of copies.node(1).workers) {
-    const takeAnswers = native.takeAnswers.bind(native);
+    const takeResponses = native.takeResponses.bind(native);
     const isCensus = (extras: Buffer): boolean => extras.length === 12;
-    native.takeAnswers = () =>
-      takeAnswers().map((answer) => (isCensus(answer.extras) ? { ...answer, value: Buffer.alloc(0) } : answer));
+    native.takeResponses = () =>
+      takeResponses().map((response) =>
+        isCensus(response.extras) ? { ...response, value: Buffer.alloc(0) } : response,
+      );
   }
   copies.changeTo('a', 'b');
   copies.advance(1_000);

@@ -2,7 +2,7 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { Census } from '../../../src/cluster/worker/census.js';
 import type { WorkerEnv } from '../../../src/cluster/worker/env.js';
-import type { Answer } from '../../../src/cluster/worker/peer-frames.js';
+import type { PeerResponse } from '../../../src/cluster/worker/peer-frames.js';
 import type { PeerLink } from '../../../src/cluster/worker/peers.js';
 import { readRequest, SLOTS, Status } from '../../../src/protocol/index.js';
 import { Copies } from '../../support/copies.js';
@@ -74,15 +74,15 @@ it.each([
   [200, 8],
 ])('at a round trip of %d ms, the census of a large store takes %d round trips', (roundTripMs, roundTrips) => {
   const underWay: (() => void)[] = [];
-  const answerOneForEachSegment = (frame: Buffer, onAnswer: (answer: Answer) => void): void => {
+  const respondWithOneForEachSegment = (frame: Buffer, onResponse: (response: PeerResponse) => void): void => {
     const extras = Buffer.from(Uint32Array.of(readRequest(frame, 0).value.length / 4, 0, 0).buffer);
-    underWay.push(() => onAnswer({ status: Status.OK, extras, value: Buffer.alloc(0) }));
+    underWay.push(() => onResponse({ status: Status.OK, extras, value: Buffer.alloc(0) }));
   };
-  const link = { has: () => true, send: answerOneForEachSegment } as unknown as PeerLink;
+  const link = { has: () => true, send: respondWithOneForEachSegment } as unknown as PeerLink;
   const census = new Census({ arena: { slots: SLOTS, slotsPerSegment: 16 } } as WorkerEnv, link, 1);
   const onEnd = vi.fn();
   census.take({ slots: Buffer.alloc(SLOTS / 8, 0xff), sent: 1_030, roundTripMs }, onEnd);
   let taken = 0;
-  for (; underWay.length > 0; taken++) for (const answer of underWay.splice(0)) answer();
+  for (; underWay.length > 0; taken++) for (const respond of underWay.splice(0)) respond();
   expect([taken, onEnd.mock.calls]).toEqual([roundTrips, [[{ missing: 6, isFull: false }]]]);
 });

@@ -166,7 +166,7 @@ test('a node that fences refuses writes once its lease may have ended, and is th
 
 test('the records of a lost registry are restored after two seconds, and no epoch changes', () => {
   forAll(seeds, (seed) => {
-    const world = settled({ nodes: 5, seed, losesAnswers: true });
+    const world = settled({ nodes: 5, seed, losesResponses: true });
     world.write('rebalance', { isPaused: true, counter: 1 });
     world.run(1_000);
     const before = world.backup();
@@ -244,7 +244,7 @@ const fault: fc.Arbitrary<Fault> = fc.record({
 
 test('epochs grow by one and are valid under any faults, and the cluster is whole again after them', () => {
   const property = fc.property(seeds, fc.array(fault, { maxLength: 25 }), fc.boolean(), (seed, faults, isFencing) => {
-    const world = settled({ nodes: 5, seed, isFencing, losesAnswers: true });
+    const world = settled({ nodes: 5, seed, isFencing, losesResponses: true });
     const backup = world.backup();
     for (const { node: index, kind, thenMs } of faults) {
       const node = world.nodes[index];

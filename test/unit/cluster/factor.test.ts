@@ -63,10 +63,10 @@ it.each([
   const row = copies.rowOf(KEY);
   end(copies, row.slice(-1));
   const parts = { extras: Buffer.alloc(8), key: Buffer.from(KEY), value: Buffer.from('v') };
-  const answer = copies.ask(row[0] as number, requestFrame({ opcode: Opcode.SET, id: 2, flags: level, ...parts }));
+  const response = copies.ask(row[0] as number, requestFrame({ opcode: Opcode.SET, id: 2, flags: level, ...parts }));
   for (const number of copies.nodes.keys()) copies.tell(number);
   copies.advance(100);
-  expect(answer()?.status).toBe(Status.OK);
+  expect(response()?.status).toBe(Status.OK);
   copies.close();
 });
 

@@ -14,14 +14,14 @@ const NOTHING = Buffer.alloc(0);
 /** The node a, with a link to b that has these features. */
 function worker(features = FEATURES) {
   const world = { nowMs: 0, isLinked: true, dials: 0, hungUp: [] as number[], timers: [] as (() => void)[] };
-  const answers: (readonly [number, string])[] = [];
+  const responses: (readonly [number, string])[] = [];
   const env = {
     self: A,
     native: {
       forwardUp: () => true,
       forward: () => {},
       hangUp: (connection: number) => world.hungUp.push(connection),
-      answer: (_: number, frame: Buffer) => answers.push([frame.readUInt8(4), `${readResponse(frame, 0).value}`]),
+      respond: (_: number, frame: Buffer) => responses.push([frame.readUInt8(4), `${readResponse(frame, 0).value}`]),
     },
     monoMs: () => world.nowMs,
     later: (_: number, run: () => void) => world.timers.push(run),
@@ -40,7 +40,7 @@ function worker(features = FEATURES) {
     const frame = { connection: 9, nodeNumber: 0, requestId: 1, opcode: Opcode.FORWARD };
     return entry.take({ ...frame, extras: NOTHING, key: Buffer.from(name), value: NOTHING }, client);
   };
-  return { world, forwarding, entry, answers, pass, ask };
+  return { world, forwarding, entry, responses, pass, ask };
 }
 
 function connected() {
@@ -59,30 +59,30 @@ test('a worker dials nobody until forwarding is wanted', () => {
 });
 
 test('a node of an older release is never dialled, and the client learns why', () => {
-  const { world, ask, answers } = worker(FEATURES & ~Feature.FORWARD);
+  const { world, ask, responses } = worker(FEATURES & ~Feature.FORWARD);
   ask('b');
   expect(world.dials).toBe(0);
-  expect(answers).toEqual([[Status.NOT_READY, expect.stringContaining('upgrade it')]]);
+  expect(responses).toEqual([[Status.NOT_READY, expect.stringContaining('upgrade it')]]);
 });
 
 test('FORWARD is answered once, when the connection stands', () => {
-  const { world, forwarding, entry, ask, answers } = worker();
+  const { world, forwarding, entry, ask, responses } = worker();
   ask('b');
-  expect(answers).toEqual([]);
+  expect(responses).toEqual([]);
   forwarding.dialed(B.number, 7, Feature.FORWARD);
   entry.review();
   for (const run of world.timers) run();
-  expect(answers).toEqual([[Status.OK, '']]);
+  expect(responses).toEqual([[Status.OK, '']]);
 });
 
 test.for([
   ['b', Status.NOT_READY],
   ['', Status.OK],
 ] as const)('FORWARD to "%s" does not wait for ever', ([name, status]) => {
-  const { world, ask, answers } = worker();
+  const { world, ask, responses } = worker();
   ask(name);
   for (const run of world.timers) run();
-  expect(answers.map(([told]) => told)).toEqual([status]);
+  expect(responses.map(([told]) => told)).toEqual([status]);
 });
 
 test.for<Applicant>([
@@ -90,9 +90,9 @@ test.for<Applicant>([
   { ...CLIENT, node: 2 },
   { ...CLIENT, agreement: { version: 1, features: 0 } },
 ])('FORWARD is refused from %j', (client) => {
-  const { world, ask, answers } = worker();
+  const { world, ask, responses } = worker();
   ask('b', client);
-  expect([answers[0]?.[0], world.dials]).toEqual([Status.REFUSED, 0]);
+  expect([responses[0]?.[0], world.dials]).toEqual([Status.REFUSED, 0]);
 });
 
 test('a lost connection is dialled again soon, and a member that keeps refusing once a second', () => {

@@ -22,8 +22,8 @@ function filled(names: string): Copies {
 
 function probe(copies: Copies, number: number): unknown {
   const frame = { opcode: Opcode.PROBE, requestId: 1, nodeNumber: 2 } as ControlFrame;
-  const answer = copies.node(number).workers[0]?.core.onControl(frame) as Buffer;
-  return JSON.parse(readResponse(answer, 0).value.toString());
+  const response = copies.node(number).workers[0]?.core.onControl(frame) as Buffer;
+  return JSON.parse(readResponse(response, 0).value.toString());
 }
 
 test('a node that was given up fails probes until it is empty, and says how many items it dropped', () => {

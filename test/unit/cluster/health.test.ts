@@ -16,7 +16,7 @@ describe('a link', () => {
     const meter = new LinkMeter();
     const reading = {
       connection: 1,
-      answers: 0,
+      responses: 0,
       roundTrips: 0,
       roundTripMs: 0,
       waitedMs: 0,
@@ -24,10 +24,10 @@ describe('a link', () => {
       isAhead: false,
     };
     for (const [at, beat] of beats.entries()) {
-      const answers = reading.answers + 1;
+      const responses = reading.responses + 1;
       if (beat === 'stall') reading.waitedMs += 500;
-      else Object.assign(reading, { answers, roundTrips: answers, roundTripMs: beat, waitedMs: 0 });
-      meter.look({ ...reading, ...more }, reading.answers, 500 * (at + 1));
+      else Object.assign(reading, { responses, roundTrips: responses, roundTripMs: beat, waitedMs: 0 });
+      meter.look({ ...reading, ...more }, reading.responses, 500 * (at + 1));
     }
     return meter.health('b', 1_500);
   }

@@ -62,10 +62,10 @@ test('a heartbeat is answered, and a malformed one is refused', () => {
     ask(requestFrame({ opcode: Opcode.HEARTBEAT, id: 3, extras, key: Buffer.from(key) }));
   const { incarnation } = copies.node(2).arena;
 
-  const answer = beat(Buffer.alloc(32), incarnation);
-  expect([answer.status, answer.value.toString()]).toEqual([Status.OK, copies.node(1).arena.incarnation]);
-  expect([...answer.extras.subarray(0, 8)]).toEqual([1, 0, 0, 0, 0, 0, 1, 0]);
-  expect(answer.extras.readBigUInt64LE(16)).toBe(BigInt(copies.nowMs));
+  const response = beat(Buffer.alloc(32), incarnation);
+  expect([response.status, response.value.toString()]).toEqual([Status.OK, copies.node(1).arena.incarnation]);
+  expect([...response.extras.subarray(0, 8)]).toEqual([1, 0, 0, 0, 0, 0, 1, 0]);
+  expect(response.extras.readBigUInt64LE(16)).toBe(BigInt(copies.nowMs));
 
   for (const key of ['', incarnation.slice(1), `${incarnation}0`, 'G'.repeat(16)]) {
     expect(beat(Buffer.alloc(32), key).status).toBe(Status.REFUSED);

@@ -80,19 +80,19 @@ class Move {
       const { id, value } = readRequest(frame, 0);
       if (value.length > 0) this.batches.push(value);
       const status = value.length > 0 ? this.refusal(value) : undefined;
-      const answer = status === undefined ? copy.receive(inbound, frame).get(inbound) : responseFrame({ status, id });
+      const response = status === undefined ? copy.receive(inbound, frame).get(inbound) : responseFrame({ status, id });
       const rest = Buffer.from(Uint32Array.of(this.restNs).buffer);
       const isResting = this.restNs > 0 && value.length > 0;
-      const bytes = isResting ? responseFrame({ status: Status.OK, id, value: rest }) : (answer ?? NOTHING);
+      const bytes = isResting ? responseFrame({ status: Status.OK, id, value: rest }) : (response ?? NOTHING);
       this.#freeAtMs = Math.max(this.#freeAtMs, this.#nowMs) + frame.length / this.bytesPerMs;
       this.queuesMs.push(this.#freeAtMs - this.#nowMs);
       this.#delayed.push({ atMs: this.#freeAtMs + this.roundTripMs, bytes });
     }
     const due = this.#delayed.splice(0, this.#delayed.filter(({ atMs }) => atMs <= this.#nowMs).length);
     for (const { bytes } of due) this.engine.receive(link, bytes);
-    const answers = this.engine.takeAnswers();
-    for (const answer of answers) this.#link.answered(answer);
-    return frames.length + due.length + answers.length > 0;
+    const responses = this.engine.takeResponses();
+    for (const response of responses) this.#link.onResponse(response);
+    return frames.length + due.length + responses.length > 0;
   }
 }
 
@@ -125,7 +125,7 @@ test('a stream without items ends only when the receiver has answered a frame', 
   const move = new Move([]);
   move.stream.pump();
   const frames = framesOf(move.nodes.leader.delivered().get(move.nodes.link) ?? NOTHING);
-  expect([frames.map(opcodeOf), move.engine.takeAnswers()]).toEqual([[Opcode.ITEMS], []]);
+  expect([frames.map(opcodeOf), move.engine.takeResponses()]).toEqual([[Opcode.ITEMS], []]);
   expect(new Move([]).run(1).end).toBe('done');
 });
 
@@ -136,8 +136,8 @@ test('no more batches are under way than the window allows, and none is sent aft
   const frames = framesOf(leader.delivered().get(link) ?? NOTHING).map((frame) => readRequest(frame, 0));
   expect(frames.map(({ value }) => value.length > 0)).toEqual([false, true, true, true]);
   move.stream.stop();
-  const answers = Buffer.concat(frames.map(({ id }) => responseFrame({ status: Status.OK, id })));
-  expect(leader.receive(link, answers).size).toBe(0);
+  const responses = Buffer.concat(frames.map(({ id }) => responseFrame({ status: Status.OK, id })));
+  expect(leader.receive(link, responses).size).toBe(0);
   expect(move.run(10).end).toBeUndefined();
 });
 

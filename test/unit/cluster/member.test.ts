@@ -6,7 +6,7 @@ import { type ControlEnv, type ControlLease, NO_REPORT, type RecordKey } from '.
 interface Hold {
   readonly lease: number;
   readonly key: RecordKey;
-  readonly answer: (isHeld: boolean | undefined) => void;
+  readonly respond: (isHeld: boolean | undefined) => void;
 }
 
 const OPTIONS: MemberOptions = {
@@ -29,7 +29,7 @@ test('a node whose name another process holds takes no writes, and ends if that 
     workerBeat: () => nowMs,
     openLease: (_ttlMs, _lost, done) =>
       done({
-        hold: (_key, _value, answer) => answer(isNameFree),
+        hold: (_key, _value, respond) => respond(isNameFree),
         heldRevision: () => undefined,
         validUntilMs: Number.POSITIVE_INFINITY,
         close: (closed) => closed(),
@@ -67,7 +67,7 @@ test('a node has no lease while the registry does not answer', () => {
     workerBeat: () => nowMs,
     openLease: (ttlMs, _lost, done) =>
       done({
-        hold: (_key, _value, answer) => answer(true),
+        hold: (_key, _value, respond) => respond(true),
         heldRevision: () => undefined,
         validUntilMs: nowMs + ttlMs,
         close: (closed) => closed(),
@@ -93,7 +93,7 @@ test('an answer that arrives after its lease has ended does not count for the ne
   const openLease = (): ControlLease => {
     const lease = ++leases;
     return {
-      hold: (key, _, answer) => holds.push({ lease, key, answer }),
+      hold: (key, _, respond) => holds.push({ lease, key, respond }),
       heldRevision: () => undefined,
       validUntilMs: Number.POSITIVE_INFINITY,
       close: (done) => done(),
@@ -116,7 +116,7 @@ test('an answer that arrives after its lease has ended does not count for the ne
   expect(first).toMatchObject({ lease: 1, key: 'alive/a' });
 
   lose();
-  first?.answer(true);
+  first?.respond(true);
   nowMs += 1_000;
   member.step();
   const [second] = holds.splice(0);
@@ -124,9 +124,9 @@ test('an answer that arrives after its lease has ended does not count for the ne
 
   // The registry may have taken a record although no answer came. So the next one is told, even if it is the same as
   // the one before.
-  second?.answer(true);
+  second?.respond(true);
   member.report({ ...NO_REPORT, epoch: 2 });
-  holds.pop()?.answer(undefined);
+  holds.pop()?.respond(undefined);
   nowMs += 1_000;
   member.report(NO_REPORT);
   expect(holds).toMatchObject([{ lease: 2, key: 'alive/a' }]);

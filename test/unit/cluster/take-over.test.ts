@@ -24,15 +24,15 @@ function slowPulls({ workers, world }: CopyNode): () => () => void {
   const held: (() => void)[] = [];
   for (const { core, native } of workers) {
     const pulls = new Set<string>();
-    const [onControl, answer] = [core.onControl.bind(core), native.answer.bind(native)];
+    const [onControl, respond] = [core.onControl.bind(core), native.respond.bind(native)];
     core.onControl = (frame) => {
       if (frame.opcode === Opcode.PULL) pulls.add(`${frame.connection} ${frame.requestId}`);
       return onControl(frame);
     };
-    native.answer = (connection, frame) => {
+    native.respond = (connection, frame) => {
       const { id, status } = readResponse(Buffer.from(frame), 0);
-      if (status === Status.OK && pulls.has(`${connection} ${id}`)) held.push(() => answer(connection, frame));
-      else answer(connection, frame);
+      if (status === Status.OK && pulls.has(`${connection} ${id}`)) held.push(() => respond(connection, frame));
+      else respond(connection, frame);
     };
   }
   return () => {
@@ -83,10 +83,10 @@ describe('a take-over', () => {
   it('throws if a link delivers an answer twice, instead of counting it as that of two nodes', () => {
     const copies = cluster(['a', 'b', 'c'], 3);
     const { send } = PeerLink.prototype;
-    vi.spyOn(PeerLink.prototype, 'send').mockImplementation(function (this: PeerLink, frame, onAnswer) {
-      send.call(this, frame, (answer) => {
-        onAnswer(answer);
-        if (opcodeOf(frame) === Opcode.PULL) onAnswer(answer);
+    vi.spyOn(PeerLink.prototype, 'send').mockImplementation(function (this: PeerLink, frame, onResponse) {
+      send.call(this, frame, (respond) => {
+        onResponse(respond);
+        if (opcodeOf(frame) === Opcode.PULL) onResponse(respond);
       });
     });
     copies.kill(1);

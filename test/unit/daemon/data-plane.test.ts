@@ -49,7 +49,7 @@ afterEach(async () => {
 let io: Io = 'epoll';
 
 /** Starts a node that leads all slots. Its workers share this process. */
-function serve({ clientsMax = 10, workers = 1, farewellMs = 5_000, onAnswers = () => {} } = {}) {
+function serve({ clientsMax = 10, workers = 1, farewellMs = 5_000, onResponses = () => {} } = {}) {
   const addon = loadAddon();
   const arena = addon.create({
     bytes: 16 * 1024 * 1024,
@@ -79,7 +79,7 @@ function serve({ clientsMax = 10, workers = 1, farewellMs = 5_000, onAnswers = (
         operators: {} as OperatorEndpoint,
         entry: { take: () => false, ended: () => {} },
         redis: {} as RedisPort,
-        cluster: { onAnswers } as unknown as ClusterSide,
+        cluster: { onResponses } as unknown as ClusterSide,
         io,
         clientsMax,
         idleTimeoutMs: 0,
@@ -108,7 +108,7 @@ function serve({ clientsMax = 10, workers = 1, farewellMs = 5_000, onAnswers = (
 /** A client's end of a connection, and the answers that arrive there. */
 class Client {
   readonly socket: Socket;
-  readonly answers: ResponseFrame[] = [];
+  readonly responses: ResponseFrame[] = [];
   #bytes: Buffer = Buffer.alloc(0);
 
   constructor(port: number) {
@@ -121,14 +121,14 @@ class Client {
     this.#bytes = Buffer.concat([this.#bytes, bytes]);
     for (let length = frameBytes(this.#bytes, 0); length !== undefined; length = frameBytes(this.#bytes, 0)) {
       if (this.#bytes.length < length) return;
-      this.answers.push(readResponse(this.#bytes, 0));
+      this.responses.push(readResponse(this.#bytes, 0));
       this.#bytes = this.#bytes.subarray(length);
     }
   }
 
-  async answered(count: number): Promise<readonly ResponseFrame[]> {
-    while (this.answers.length < count) await once(this.socket, 'data');
-    return this.answers;
+  async awaitResponses(count: number): Promise<readonly ResponseFrame[]> {
+    while (this.responses.length < count) await once(this.socket, 'data');
+    return this.responses;
   }
 }
 
@@ -141,36 +141,36 @@ describe.each(['epoll', 'io_uring'] as const)('with %s', (kind) => {
   it('runs requests that arrive with the hello', async () => {
     const client = new Client(serve().port);
     client.socket.write(Buffer.concat([HELLO, SET, GET]));
-    const answers = await client.answered(3);
-    expect(answers.map(({ id, status }) => [id, status])).toEqual([
+    const responses = await client.awaitResponses(3);
+    expect(responses.map(({ id, status }) => [id, status])).toEqual([
       [1, Status.OK],
       [3, Status.OK],
       [4, Status.OK],
     ]);
-    expect(answers[2]?.value.toString()).toBe('Lagos');
+    expect(responses[2]?.value.toString()).toBe('Lagos');
   });
 
   it('answers while JavaScript is busy', async () => {
     const { port } = serve();
-    const isAnswered = new Int32Array(new SharedArrayBuffer(4));
+    const hasResponse = new Int32Array(new SharedArrayBuffer(4));
     const client = new Worker(
-      `const { parentPort, workerData: { port, isAnswered, hello, get } } = require('node:worker_threads');
+      `const { parentPort, workerData: { port, hasResponse, hello, get } } = require('node:worker_threads');
        const socket = require('node:net').connect(port, '127.0.0.1', () => socket.write(hello));
        socket.once('data', () => parentPort.postMessage('greeted'));
        parentPort.once('message', () => {
          socket.write(get);
          socket.once('data', () => {
-           Atomics.store(isAnswered, 0, 1);
-           Atomics.notify(isAnswered, 0);
+           Atomics.store(hasResponse, 0, 1);
+           Atomics.notify(hasResponse, 0);
          });
        });`,
-      { eval: true, workerData: { port, isAnswered, hello: HELLO, get: GET } },
+      { eval: true, workerData: { port, hasResponse, hello: HELLO, get: GET } },
     );
     cleanUps.push(() => client.terminate());
     await once(client, 'message');
     client.postMessage('ask');
     // Blocks this thread until the client has its answer.
-    expect(Atomics.wait(isAnswered, 0, 0, 5_000)).not.toBe('timed-out');
+    expect(Atomics.wait(hasResponse, 0, 0, 5_000)).not.toBe('timed-out');
   });
 
   it('spreads connections evenly over the workers of a node', async () => {
@@ -178,7 +178,7 @@ describe.each(['epoll', 'io_uring'] as const)('with %s', (kind) => {
     for (let i = 0; i < 9; i++) {
       const client = new Client(port);
       client.socket.write(HELLO);
-      await client.answered(1);
+      await client.awaitResponses(1);
     }
     expect(natives.map((native) => native.connections().open)).toEqual([3, 3, 3]);
   });
@@ -188,7 +188,7 @@ describe.each(['epoll', 'io_uring'] as const)('with %s', (kind) => {
     const failure = new Promise((resolve) => process.setUncaughtExceptionCaptureCallback(resolve));
     cleanUps.push(() => process.setUncaughtExceptionCaptureCallback(null));
     const { port } = serve({
-      onAnswers: () => {
+      onResponses: () => {
         if (!isBroken) return;
         isBroken = false;
         throw new Error('not understood');
@@ -202,9 +202,9 @@ describe.each(['epoll', 'io_uring'] as const)('with %s', (kind) => {
     const { port, natives } = serve({ clientsMax: 1 });
     const [first, second] = [new Client(port), new Client(port)];
     first.socket.write(HELLO);
-    await first.answered(1);
+    await first.awaitResponses(1);
     second.socket.write(HELLO);
-    const [refusal] = await second.answered(1);
+    const [refusal] = await second.awaitResponses(1);
     expect([refusal?.status, refusal?.value.toString()]).toEqual([
       Status.BUSY,
       '1 clients are connected, the most it serves (--max-connections)',
@@ -218,7 +218,7 @@ describe.each(['epoll', 'io_uring'] as const)('with %s', (kind) => {
     const client = new Client(port);
     const large = { opcode: Opcode.SET, id: 3, extras: Buffer.alloc(8), key: Buffer.from('city:3') };
     client.socket.write(Buffer.concat([HELLO, requestFrame({ ...large, value: Buffer.alloc(64 * 1024) })]));
-    await client.answered(2);
+    await client.awaitResponses(2);
     client.socket.pause();
     // A reset while the end is still being closed would fail, and leave the socket open.
     await new Promise<void>((resolve) => client.socket.end(Buffer.concat(Array(1_000).fill(GET)), resolve));
@@ -234,10 +234,10 @@ describe.each(['epoll', 'io_uring'] as const)('with %s', (kind) => {
     const item = { extras: Buffer.alloc(8), key: Buffer.from('city:3') };
     const set = requestFrame({ ...item, opcode: Opcode.SET, id: 3, value: Buffer.alloc(64 * 1024) });
     client.socket.write(Buffer.concat([HELLO, set]));
-    await client.answered(2);
+    await client.awaitResponses(2);
     const append = requestFrame({ ...item, opcode: Opcode.APPEND, id: 4 });
     client.socket.write(Buffer.concat(Array(100_000).fill(append)));
-    await client.answered(3);
+    await client.awaitResponses(3);
     client.socket.resetAndDestroy();
     await expect.poll(() => natives[0]?.connections().open).toBe(0);
   });
@@ -246,9 +246,9 @@ describe.each(['epoll', 'io_uring'] as const)('with %s', (kind) => {
     const { port, drain } = serve();
     const client = new Client(port);
     client.socket.write(Buffer.concat([HELLO, SUBSCRIBE]));
-    await client.answered(2);
+    await client.awaitResponses(2);
     const drained = drain();
-    const [, , farewell] = await client.answered(3);
+    const [, , farewell] = await client.awaitResponses(3);
     expect((farewell?.hints ?? 0) & Hint.FAREWELL).toBe(Hint.FAREWELL);
     await drained;
     expect(client.socket.closed || client.socket.readableEnded).toBe(true);
@@ -259,7 +259,7 @@ describe.each(['epoll', 'io_uring'] as const)('with %s', (kind) => {
     const client = new Client(port);
     const large = { opcode: Opcode.SET, id: 3, extras: Buffer.alloc(8), key: Buffer.from('city:3') };
     client.socket.write(Buffer.concat([HELLO, SUBSCRIBE, requestFrame({ ...large, value: Buffer.alloc(64 * 1024) })]));
-    await client.answered(3);
+    await client.awaitResponses(3);
     client.socket.pause();
     client.socket.write(Buffer.concat(Array(1_000).fill(GET)));
     await expect.poll(() => natives[0]?.connections().unsentBytes).toBeGreaterThan(0);

@@ -83,10 +83,10 @@ class Listener {
       for (let at = 0; at < bytes.length; at += frameBytes(bytes, at) as number) {
         const { id, ...parts } = readRequest(bytes, at);
         const frame = { connection: 0, nodeNumber: 0, requestId: id, ...parts };
-        const answer = this.#control.answer(frame, connection);
-        if (answer.isWelcome) this.greeted.push(connection.node ?? 0);
-        socket.write(answer.frame);
-        if (answer.isLast) socket.end();
+        const response = this.#control.respond(frame, connection);
+        if (response.isWelcome) this.greeted.push(connection.node ?? 0);
+        socket.write(response.frame);
+        if (response.isLast) socket.end();
       }
     });
     socket.on('error', () => {});
@@ -163,8 +163,8 @@ describe('a connection between nodes', () => {
       socket.on('data', (bytes) => {
         const { id, opcode, value } = readRequest(bytes, 0);
         const challenge = { nonce: Buffer.alloc(NONCE_BYTES), salt: Buffer.alloc(SALT_BYTES), iterations: 1 };
-        const answer = opcode === Opcode.HELLO ? { extras: userChallenge(challenge) } : { value };
-        socket.write(responseFrame({ status: Status.OK, id, ...answer }));
+        const response = opcode === Opcode.HELLO ? { extras: userChallenge(challenge) } : { value };
+        socket.write(responseFrame({ status: Status.OK, id, ...response }));
       }),
     );
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

@@ -25,7 +25,7 @@ interface Script {
 /** Runs the hook of the pod henge-2. */
 async function stopPod({ api, verdicts = [SPARED], statuses = [0], graceSeconds = 21_600 }: Script) {
   const ran = { commands: [] as string[], errors: '', ms: 0 };
-  const nth = <T>(answers: readonly T[], count: number) => answers[Math.min(count, answers.length) - 1];
+  const nth = <T>(responses: readonly T[], count: number) => responses[Math.min(count, responses.length) - 1];
   let rounds = 0;
   const modules = {
     readFileSync: () => 'content',
@@ -73,8 +73,8 @@ it('a pod that restarts waits until it can be spared, and keeps its place althou
 
 it.each([[404], [{ spec: {} }], [{ ...scale(3), metadata: { deletionTimestamp: 'now' } }]])(
   'a pod stops waiting when the whole cluster stops: %j',
-  async (answer) => {
-    const ran = await stopPod({ api: [scale(3), answer], verdicts: [waits('member-down')] });
+  async (response) => {
+    const ran = await stopPod({ api: [scale(3), response], verdicts: [waits('member-down')] });
     expect(ran).toMatchObject({ commands: ['prepare-stop'], errors: '' });
   },
 );

@@ -5,7 +5,7 @@ import {
   helloExtras,
   Opcode,
   Role,
-  readHelloAnswer,
+  readHelloResponse,
   readRequest,
   readResponse,
   requestFrame,
@@ -54,15 +54,15 @@ describe('frames', () => {
     const wire = requestFrame({ opcode: Opcode.GET, id: 1, key: Buffer.from('stone') });
     wire.writeUInt16LE(6, 12);
     expect(() => readRequest(wire, 0)).toThrow(RangeError);
-    const answer = responseFrame({ status: Status.OK, id: 1 });
-    answer[7] = 1;
-    expect(() => readResponse(answer, 0)).toThrow(RangeError);
+    const reply = responseFrame({ status: Status.OK, id: 1 });
+    reply[7] = 1;
+    expect(() => readResponse(reply, 0)).toThrow(RangeError);
   });
 
   it('a hello begins with HNGE, and its answer has the limits', () => {
     expect(helloExtras(Role.CLIENT).toString('latin1').slice(0, 4)).toBe('HNGE');
     const extras = Buffer.from('0100070002000000000010000a000000', 'hex');
-    expect(readHelloAnswer(extras)).toEqual({
+    expect(readHelloResponse(extras)).toEqual({
       version: 1,
       features: 0,
       nodeNumber: 7,
@@ -70,6 +70,6 @@ describe('frames', () => {
       valueBytesMax: 1_048_576,
       frameBytesMax: 10,
     });
-    expect(readHelloAnswer(extras.subarray(1))).toBeUndefined();
+    expect(readHelloResponse(extras.subarray(1))).toBeUndefined();
   });
 });

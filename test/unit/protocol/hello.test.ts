@@ -5,13 +5,13 @@ import {
   type Agreement,
   FEATURES,
   Feature,
-  helloAnswerExtras,
   helloExtras,
+  helloResponseExtras,
   negotiate,
   OWN_OFFER,
   Role,
   readHello,
-  readHelloAnswer,
+  readHelloResponse,
   readResponse,
   responseFrame,
   Status,
@@ -32,7 +32,7 @@ function welcomeBy(agreement: Agreement) {
     binding: () => ({ kind: 'missing' }),
   });
   steps.next();
-  const extras = helloAnswerExtras({ ...LIMITS, ...agreement });
+  const extras = helloResponseExtras({ ...LIMITS, ...agreement });
   return steps.next(readResponse(responseFrame({ status: Status.OK, id: 1, extras }), 0)).value;
 }
 
@@ -49,16 +49,16 @@ describe('negotiation', () => {
   it('a hello and its answer are read as they were written', () => {
     forAll(offer, (offered) => {
       expect(readHello(helloExtras(Role.PEER, offered))).toEqual({ ...offered, role: Role.PEER });
-      const answer = { ...LIMITS, version: offered.versionMax, features: offered.features };
-      expect(readHelloAnswer(helloAnswerExtras(answer))).toEqual(answer);
+      const response = { ...LIMITS, version: offered.versionMax, features: offered.features };
+      expect(readHelloResponse(helloResponseExtras(response))).toEqual(response);
     });
   });
 
   it("an answer has the cluster's id only if that feature was agreed", () => {
     const clusterId = '0123456789abcdef';
     forAll(features, (agreed) => {
-      const answer = readHelloAnswer(helloAnswerExtras({ ...LIMITS, version: 1, features: agreed, clusterId }));
-      expect(answer?.clusterId).toBe(agreed & Feature.CLUSTER_ID ? clusterId : undefined);
+      const response = readHelloResponse(helloResponseExtras({ ...LIMITS, version: 1, features: agreed, clusterId }));
+      expect(response?.clusterId).toBe(agreed & Feature.CLUSTER_ID ? clusterId : undefined);
     });
   });
 
@@ -66,7 +66,7 @@ describe('negotiation', () => {
     const hello = readHello(Buffer.from('484e47450101000000000000', 'hex'));
     const agreement = hello && negotiate(hello);
     expect(agreement).toEqual({ version: 1, features: 0 });
-    expect(agreement && helloAnswerExtras({ ...LIMITS, ...agreement })).toHaveLength(16);
+    expect(agreement && helloResponseExtras({ ...LIMITS, ...agreement })).toHaveLength(16);
   });
 
   it('every feature has one bit of its own', () => {

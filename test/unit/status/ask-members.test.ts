@@ -13,12 +13,12 @@ test.each([
 ])('the answers fit their topology if %s meanwhile', async (_, after, rounds) => {
   let topology = topologyOf({ a: 'in', b: 'in' });
   const asked: object[] = [];
-  const [shown, answer] = await askMembers(
+  const [shown, response] = await askMembers(
     () => topology,
     async (known) => {
       topology = topologyOf(after);
       return asked.push(known);
     },
   );
-  expect([shown, answer]).toEqual([asked.at(-1), rounds]);
+  expect([shown, response]).toEqual([asked.at(-1), rounds]);
 });

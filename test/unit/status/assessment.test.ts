@@ -15,10 +15,10 @@ function assessed(told: Readonly<Record<string, Told>>, rf = 2) {
   const base = members.filter(({ isJoining }) => !isJoining);
   const change = base.length < members.length && { nextTable: publishTable(members) };
   const topology: AssessedTopology = { epoch: 1, rf, members, table: publishTable(base), ...change };
-  const answers = Object.entries(told).map(
+  const responses = Object.entries(told).map(
     ([name, one]) => [name, one.isSilent ? 'refused' : { ...SOUND, ...one }] as const,
   );
-  const assessment = assess(topology, new Map<string, MemberStats | string>(answers));
+  const assessment = assess(topology, new Map<string, MemberStats | string>(responses));
   const problems = assessment.findings.filter(({ level }) => level === 'problem').map(({ code }) => code);
   return { ...assessment, problems };
 }

@@ -108,8 +108,8 @@ describe('the addon', () => {
     new Desk(openWorker(arena)).ask(set('city:3', 'Lagos'));
     const attached = addon.attach(arena.path);
     opened.push(attached);
-    const answer = new Desk(openWorker(attached)).ask(get('city:3'));
-    expect(readResponse(answer, 0).value.toString()).toBe('Lagos');
+    const response = new Desk(openWorker(attached)).ask(get('city:3'));
+    expect(readResponse(response, 0).value.toString()).toBe('Lagos');
     expect(attached.incarnation).toBe(arena.incarnation);
     expect(attached.stats().items).toBe(1);
   });
@@ -122,7 +122,7 @@ describe('the addon', () => {
     const connection = worker.connect(false);
     worker.lost(connection);
     worker.receive(connection, set('a', 'b'));
-    worker.answer(connection, set('a', 'b'));
+    worker.respond(connection, set('a', 'b'));
     worker.hangUp(connection);
     expect(worker.deliver()).toEqual([]);
   });

@@ -48,16 +48,16 @@ describe('a link', () => {
     expect(readRequest(requests, 0)).toMatchObject({ opcode: Opcode.REPLICATE, key: Buffer.from('city:3') });
     const acknowledgement = copy.receive(inbound, requests).get(inbound) ?? NOTHING;
     expect(copy.arena.stats().items).toBe(1);
-    const answers = leader.receive(link, acknowledgement);
-    expect(readResponse(answers.get(client) ?? NOTHING, 0)).toMatchObject({ id: 2, status: Status.OK });
+    const responses = leader.receive(link, acknowledgement);
+    expect(readResponse(responses.get(client) ?? NOTHING, 0)).toMatchObject({ id: 2, status: Status.OK });
   });
 
   it('refuses a frame above the own limit if its answer could grow with it', () => {
     const { copy, inbound } = joined();
-    const answers = copy.receive(inbound, requestFrame({ opcode: Opcode.USED, id: 2, value: Buffer.alloc(2 ** 20) }));
-    const answer = readResponse(answers.get(inbound) ?? NOTHING, 0);
-    expect(answer).toMatchObject({ status: Status.PROTOCOL_ERROR });
-    expect(answer?.value.toString()).toMatch(/^Only a frame with items/);
+    const responses = copy.receive(inbound, requestFrame({ opcode: Opcode.USED, id: 2, value: Buffer.alloc(2 ** 20) }));
+    const response = readResponse(responses.get(inbound) ?? NOTHING, 0);
+    expect(response).toMatchObject({ status: Status.PROTOCOL_ERROR });
+    expect(response?.value.toString()).toMatch(/^Only a frame with items/);
   });
 
   it("carries frames between the JavaScript of two nodes, with the sender's number, and their answers", () => {
@@ -68,7 +68,7 @@ describe('a link', () => {
       { connection: inbound, nodeNumber: LEADER, requestId: id, opcode: Opcode.PROBE },
     ]);
     leader.receive(link, responseFrame({ id, status: Status.OK, value: Buffer.from('{}') }));
-    expect(leader.worker.takeAnswers()).toEqual([
+    expect(leader.worker.takeResponses()).toEqual([
       { connection: link, requestId: id, status: Status.OK, extras: NOTHING, value: Buffer.from('{}') },
     ]);
   });
@@ -80,7 +80,7 @@ describe('a link', () => {
     leader.receive(client, set(2, QUORUM));
     leader.worker.lost(link);
     expect(leader.worker.takeNews()?.ended).toEqual([{ connection: link, nodeNumber: COPY, isLink: true }]);
-    expect(leader.worker.takeAnswers()).toMatchObject([{ requestId: id, status: LOST }]);
+    expect(leader.worker.takeResponses()).toMatchObject([{ requestId: id, status: LOST }]);
     expect(leader.delivered().size).toBe(0);
     expect(leader.worker.peerBits(COPY).missed.some((byte) => byte !== 0)).toBe(true);
   });
@@ -91,7 +91,7 @@ describe('a link', () => {
     const sent = leader.receive(link, responseFrame({ status: Status.OK, id: 99 }));
     expect([...sent.keys()]).toEqual([link]);
     expect(leader.worker.takeNews()?.ended).toMatchObject([{ connection: link, isLink: true }]);
-    expect(leader.worker.takeAnswers()).toMatchObject([{ requestId: id, status: LOST }]);
+    expect(leader.worker.takeResponses()).toMatchObject([{ requestId: id, status: LOST }]);
     expect(leader.worker.request(link, probe())).toBe(0);
   });
 
@@ -156,8 +156,8 @@ describe('slots', () => {
       extras: Buffer.from([1, 0, 0, 0]),
       value: Buffer.from(declared),
     });
-    const answer = readResponse(copy.receive(inbound, frame).get(inbound) ?? NOTHING, 0);
-    expect([answer.status, answer.value]).toEqual([Status.OK, ALL_SLOTS]);
+    const response = readResponse(copy.receive(inbound, frame).get(inbound) ?? NOTHING, 0);
+    expect([response.status, response.value]).toEqual([Status.OK, ALL_SLOTS]);
     expect(statesOf(copy.worker).every((state) => state === SlotState.REPLICA)).toBe(true);
     expect(leader.worker.peerBits(COPY).synced).toEqual(ALL_SLOTS);
   });
@@ -173,8 +173,8 @@ describe('slots', () => {
       if (collected.items === 0) continue;
       const extras = Buffer.from([1, 0, 0, 0]);
       const frame = requestFrame({ opcode: Opcode.ITEMS, id: 5, extras, value: collected.bytes });
-      const answer = readResponse(copy.receive(inbound, frame).get(inbound) ?? NOTHING, 0);
-      expect(answer.status).toBe(Status.OK);
+      const response = readResponse(copy.receive(inbound, frame).get(inbound) ?? NOTHING, 0);
+      expect(response.status).toBe(Status.OK);
     }
     expect(items).toBe(1);
     expect(copy.arena.stats().items).toBe(1);

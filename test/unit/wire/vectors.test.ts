@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import {
-  readHelloAnswer,
+  readHelloResponse,
   readRequest,
   readResponse,
   requestFrame,
@@ -60,8 +60,8 @@ describe('golden answers', () => {
   });
 
   it('a hello is answered with version, node number, epoch and limits', () => {
-    const answer = vectors<ResponseVector>('responses').find(({ name }) => name === 'hello-answer');
-    expect(readHelloAnswer(bytes(answer?.extras ?? ''))).toEqual({
+    const response = vectors<ResponseVector>('responses').find(({ name }) => name === 'hello-answer');
+    expect(readHelloResponse(bytes(response?.extras ?? ''))).toEqual({
       version: 1,
       features: 0,
       nodeNumber: 2,

@@ -2,7 +2,7 @@
  * Reads a key as it is stored: not decoded, not inflated, and of a large value only the head. So a request learns a
  * value's version and size before it spends memory on it.
  */
-import { AnswerKind, type Found } from '../../../client/calls/call.js';
+import { type Found, ResultKind } from '../../../client/calls/call.js';
 import { decodeValue, isRedisCollection } from '../../../client/codec/codec.js';
 import { Henge, type Version } from '../../../client/index.js';
 import { decodeHead } from '../../../client/large/head.js';
@@ -36,7 +36,7 @@ export async function findItem(cache: Henge, key: Buffer, isCounted = false): Pr
   const flags = RequestFlag.WANT_META | settings.readFlags;
   for (let reads = 0; reads < READS_MAX; reads++) {
     const purpose = isCounted && reads === 0 ? Purpose.APP : Purpose.OWN;
-    const reading = { key, flags, purpose, answer: AnswerKind.ENCODED, deadlineAt: fleet.now + DEADLINE_MS };
+    const reading = { key, flags, purpose, resultKind: ResultKind.ENCODED, deadlineAt: fleet.now + DEADLINE_MS };
     const found = (await opener.read(reading)) as (Found & { readonly version: Version }) | undefined;
     if (found === undefined && reads === 0) return undefined;
     if (found === undefined) break;

@@ -226,20 +226,20 @@ async function refreshUsage() {
 }
 
 async function refresh() {
-  const [answer, newTraffic, shares] = await Promise.all(
+  const [response, newTraffic, shares] = await Promise.all(
     ['/v1/cluster', '/v1/traffic', '/v1/load'].map((path) => ask(path).catch(() => undefined)),
   );
   const at = performance.now();
   // Slots get other leaders only with an epoch, or during a rebalance.
-  if (answer && (answer.epoch !== slotMap?.epoch || answer.rebalance.state !== 'idle')) {
+  if (response && (response.epoch !== slotMap?.epoch || response.rebalance.state !== 'idle')) {
     slotMap = await ask('/v1/slots').catch(() => slotMap);
   }
   setTimeout(refresh, REFRESH_MS);
-  if (answer === undefined) {
+  if (response === undefined) {
     $('trouble').textContent = 'this node does not answer';
     return;
   }
-  view = answer;
+  view = response;
   traffic = newTraffic ?? traffic;
   load = shares?.load;
   const known = view.nodes.filter(({ stats }) => stats);

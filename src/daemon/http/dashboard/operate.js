@@ -56,9 +56,9 @@ async function command(path) {
   $('outcome').textContent = '';
   try {
     const response = await fetch(`/v1/${path}`, { method: 'POST', headers: { 'x-henge-operator': 'dashboard' } });
-    const answer = await response.json();
-    if (response.ok) return answer;
-    $('outcome').textContent = printableLine(answer.error);
+    const body = await response.json();
+    if (response.ok) return body;
+    $('outcome').textContent = printableLine(body.error);
   } catch {
     $('outcome').textContent = 'The node did not answer. The command may have been done.';
   }

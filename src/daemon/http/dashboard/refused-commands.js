@@ -8,8 +8,8 @@ const ROWS_MAX = 12;
 /** Asks only while the cluster has the finding. After a failed request the table stays as it is. */
 export async function refreshRefusedCommands({ findings }) {
   const hasAny = findings.some(({ code }) => code === 'redis-refused');
-  const answer = hasAny ? await ask('/v1/refusals').catch(() => undefined) : { refusals: [] };
-  if (answer) draw(answer.refusals);
+  const response = hasAny ? await ask('/v1/refusals').catch(() => undefined) : { refusals: [] };
+  if (response) draw(response.refusals);
 }
 
 function draw(refusals) {

@@ -146,7 +146,7 @@ export class Child {
         this.#onLoad = undefined;
         break;
       case 'question':
-        if (!this.#hasEnded) void this.#answer(message.id, message.question);
+        if (!this.#hasEnded) void this.#respond(message.id, message.question);
         break;
       case 'cancel':
         this.#questions.get(message.id)?.abort();
@@ -161,7 +161,7 @@ export class Child {
     }
   }
 
-  async #answer(id: number, question: Question): Promise<void> {
+  async #respond(id: number, question: Question): Promise<void> {
     const asking = new AbortController();
     this.#questions.set(id, asking);
     const outcome = await this.#decide(question, asking.signal).then((value) => ({ value }), failureOf);

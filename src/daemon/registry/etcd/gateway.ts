@@ -28,7 +28,7 @@ import { type Diagnosis, diagnose, excerptOf, NOT_ETCD } from './diagnosis.js';
 /** How long a member may take to answer. A linearizable read takes a round trip between members, an election 1 s. */
 const TRY_MS_MAX = 2_000;
 /** Records are small, so a larger answer is not from our registry. */
-const ANSWER_BYTES_MAX = 64 * 2 ** 20;
+const RESPONSE_BYTES_MAX = 64 * 2 ** 20;
 /** A single member is tried twice, because it may have closed the connection of the last call. */
 const TRIES_MIN = 2;
 
@@ -54,7 +54,7 @@ const UNWRITABLE_CODES: readonly number[] = [7, 8, 15];
  * Up to 3.5 etcd sends the reason as `error` and as `message`, since 3.6 only as `message`
  * (https://github.com/etcd-io/etcd/issues/21100). Streaming calls nest it in `error`.
  */
-const ErrorAnswer = z.object({
+const ErrorResponse = z.object({
   error: z.union([z.string(), z.object({ message: z.string() }).transform(({ message }) => message)]).optional(),
   message: z.string().optional(),
   // A proxy may send JSON too, with a code that is not gRPC's.
@@ -107,7 +107,7 @@ export class NoGatewayError extends EtcdError {
 export interface CallOptions<T> {
   readonly path: string;
   readonly body: unknown;
-  readonly answer: z.ZodType<T>;
+  readonly schema: z.ZodType<T>;
   readonly isRepeatable: boolean;
   readonly tryMsMax?: number;
 }
@@ -197,7 +197,7 @@ export class EtcdGateway {
     const take = (text: string): void => {
       const lines = (partial + text).split('\n');
       partial = lines.pop() ?? '';
-      if (partial.length > ANSWER_BYTES_MAX) request.destroy();
+      if (partial.length > RESPONSE_BYTES_MAX) request.destroy();
       for (const line of lines.filter((one) => one !== '')) {
         liftDeadline();
         const parsed = message.safeParse(contentOf(line));
@@ -238,8 +238,8 @@ export class EtcdGateway {
   }
 
   #signIn(member: string, user: EtcdUser): Promise<string> {
-    const answer = z.object({ token: z.string() });
-    this.#signingIn ??= this.#callAt(member, { path: '/v3/auth/authenticate', body: user, answer, isRepeatable: true })
+    const schema = z.object({ token: z.string() });
+    this.#signingIn ??= this.#callAt(member, { path: '/v3/auth/authenticate', body: user, schema, isRepeatable: true })
       .catch((error: Error) => (NO_USERS.test(error.message) ? { token: '' } : Promise.reject(error)))
       .then(({ token }) => {
         this.#token = token;
@@ -252,13 +252,13 @@ export class EtcdGateway {
   }
 
   async #callAt<T>(member: string, options: CallOptions<T>, token?: string): Promise<T> {
-    const { path, body, answer, tryMsMax = TRY_MS_MAX } = options;
+    const { path, body, schema, tryMsMax = TRY_MS_MAX } = options;
     const url = `${member}${path}`;
     const { status, text } = await this.#exchange(this.#post(url, body, token), url, tryMsMax);
     const content = contentOf(text);
-    const parsed = status === 200 ? answer.safeParse(content) : undefined;
+    const parsed = status === 200 ? schema.safeParse(content) : undefined;
     if (parsed?.success) return parsed.data;
-    const refusal = ErrorAnswer.safeParse(content).data;
+    const refusal = ErrorResponse.safeParse(content).data;
     const said = refusal?.error ?? refusal?.message ?? `HTTP status ${status}: ${excerptOf(text)}`;
     if (GRPC_CODE.test(text) || BUSY_STATUSES.includes(status)) throw new EtcdError(`${url}: ${said}`, refusal?.code);
     const version = status === NOT_FOUND_STATUS ? await this.#versionAt(member) : undefined;
@@ -268,10 +268,10 @@ export class EtcdGateway {
   /** Undefined: the server does not say that it is etcd. Etcd answers this without its gateway too. */
   async #versionAt(member: string): Promise<string | undefined> {
     const url = `${member}/version`;
-    const answer = await this.#exchange(this.#request(url, { method: 'GET' }).end(), url, TRY_MS_MAX).catch(() => {
+    const response = await this.#exchange(this.#request(url, { method: 'GET' }).end(), url, TRY_MS_MAX).catch(() => {
       // The caller has an error to report already, and the version would only have made it more exact.
     });
-    return z.object({ etcdserver: z.string() }).safeParse(contentOf(answer?.text ?? '')).data?.etcdserver;
+    return z.object({ etcdserver: z.string() }).safeParse(contentOf(response?.text ?? '')).data?.etcdserver;
   }
 
   async #exchange(request: ClientRequest, url: string, tryMsMax: number): Promise<{ status: number; text: string }> {
@@ -290,8 +290,8 @@ export class EtcdGateway {
     const liftDeadline = limitSteps(request, tryMsMax);
     try {
       const [response] = (await once(request, 'response')) as [IncomingMessage];
-      const tooLarge = () => new Error(`an answer of more than ${ANSWER_BYTES_MAX} bytes`);
-      const bytes = await readBody(response, ANSWER_BYTES_MAX, tooLarge);
+      const tooLarge = () => new Error(`an answer of more than ${RESPONSE_BYTES_MAX} bytes`);
+      const bytes = await readBody(response, RESPONSE_BYTES_MAX, tooLarge);
       return { status: response.statusCode ?? 0, text: bytes.toString() };
     } catch (error) {
       request.destroy();

@@ -49,7 +49,7 @@ export class EtcdLease extends RecordLease {
     const sentMs = monotonicMs();
     const body = { ID: id, TTL: String(Math.ceil(ttlMs / 1_000)) };
     try {
-      await records.gateway.call({ path: '/v3/lease/grant', body, answer: z.object({}), isRepeatable: true });
+      await records.gateway.call({ path: '/v3/lease/grant', body, schema: z.object({}), isRepeatable: true });
     } catch (error) {
       // We chose the identifier. If the lease exists, an earlier attempt succeeded and its answer was lost.
       if (!(error instanceof EtcdError) || error.code !== FAILED_PRECONDITION_CODE) throw error;
@@ -93,7 +93,7 @@ export class EtcdLease extends RecordLease {
     const { result } = await this.records.gateway.call({
       path: '/v3/lease/keepalive',
       body: { ID: this.id },
-      answer: KeptAlive,
+      schema: KeptAlive,
       isRepeatable: true,
       tryMsMax: Math.max(KEEP_ALIVE_TRY_MS_MIN, this.ttlMs / KEEP_ALIVES_PER_TTL),
     });
@@ -103,7 +103,7 @@ export class EtcdLease extends RecordLease {
 
 /** A new leader of etcd renews all leases, and begins a new Raft term. @throws EtcdError */
 export async function leaseState({ gateway }: EtcdRecords, id: string): Promise<LeaseState> {
-  const call = { path: '/v3/lease/timetolive', body: { ID: id }, answer: TimeToLive, isRepeatable: true };
+  const call = { path: '/v3/lease/timetolive', body: { ID: id }, schema: TimeToLive, isRepeatable: true };
   const { header, TTL, grantedTTL } = await gateway.call(call);
   // A new leader adds an election timeout, which is less than a TTL. Until it has taken over, it reports centuries.
   const seconds = Math.min(TTL, 2 * grantedTTL) + 1;
@@ -113,7 +113,7 @@ export async function leaseState({ gateway }: EtcdRecords, id: string): Promise<
 /** False: the lease had ended already. @throws EtcdError */
 export async function revokeLease({ gateway }: EtcdRecords, id: string): Promise<boolean> {
   try {
-    await gateway.call({ path: '/v3/lease/revoke', body: { ID: id }, answer: z.object({}), isRepeatable: true });
+    await gateway.call({ path: '/v3/lease/revoke', body: { ID: id }, schema: z.object({}), isRepeatable: true });
     return true;
   } catch (error) {
     if (error instanceof EtcdError && error.isNotFound) return false;

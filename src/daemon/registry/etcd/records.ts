@@ -20,8 +20,8 @@ export const KeyValue = z.object({
 });
 export type KeyValue = z.infer<typeof KeyValue>;
 
-const RangeAnswer = z.object({ header: Header, kvs: z.array(KeyValue).default([]) });
-const TransactionAnswer = z.object({ header: Header, succeeded: z.boolean().default(false) });
+const RangeResponse = z.object({ header: Header, kvs: z.array(KeyValue).default([]) });
+const TransactionResponse = z.object({ header: Header, succeeded: z.boolean().default(false) });
 
 export interface EtcdRecord extends RegistryRecord {
   readonly lease: string;
@@ -82,7 +82,7 @@ export class EtcdRecords {
     const put = { key: this.#encode(key), value: base64(JSON.stringify(value)), lease };
     const body = { compare, success: [{ request_put: put }] };
     try {
-      const call = { path: '/v3/kv/txn', body, answer: TransactionAnswer, isRepeatable: false };
+      const call = { path: '/v3/kv/txn', body, schema: TransactionResponse, isRepeatable: false };
       const { header, succeeded } = await this.gateway.call(call);
       this.whyUnwritable = undefined;
       return succeeded ? header.revision : undefined;
@@ -124,8 +124,8 @@ export class EtcdRecords {
     readonly keys_only?: true;
     readonly count_only?: true;
   }): Promise<Snapshot> {
-    const answer = RangeAnswer;
-    const { header, kvs } = await this.gateway.call({ path: '/v3/kv/range', body, answer, isRepeatable: true });
+    const schema = RangeResponse;
+    const { header, kvs } = await this.gateway.call({ path: '/v3/kv/range', body, schema, isRepeatable: true });
     return { revision: header.revision, records: kvs.map((found) => this.decode(found)) };
   }
 

@@ -26,8 +26,8 @@ export async function refuseRunningNodes(
   { ignoresPorts }: { readonly ignoresPorts?: boolean | undefined },
 ): Promise<void> {
   const members = (await membersIn(registry)).filter(({ wanted }) => wanted !== 'gone');
-  const answers = ignoresPorts ? [] : await Promise.all(members.map(({ address }) => isListening(address)));
-  const listening = members.filter((_, at) => answers[at]);
+  const responses = ignoresPorts ? [] : await Promise.all(members.map(({ address }) => isListening(address)));
+  const listening = members.filter((_, at) => responses[at]);
   let names: string[] = [];
   const areStopped = async (): Promise<boolean> => {
     names = (await registry.list('alive/')).map(({ key }) => key.slice('alive/'.length)).sort();

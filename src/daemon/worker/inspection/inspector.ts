@@ -2,26 +2,26 @@
 import { z } from 'zod';
 import { reasonOf, Status, textFrame } from '../../../protocol/index.js';
 import type { Rights } from '../../auth/rights.js';
-import { keyAnswerers } from './keys.js';
-import type { Answerer, InspectionParts } from './question.js';
-import { requestAnswerers } from './requests.js';
-import { usageAnswerers } from './usage.js';
+import { keyResponders } from './keys.js';
+import type { InspectionParts, Responder } from './question.js';
+import { requestResponders } from './requests.js';
+import { usageResponders } from './usage.js';
 
 const Forwarded = z.object({ onBehalf: z.object({ roles: z.int(), visible: z.array(z.string()) }).optional() });
 
 export class Inspector {
-  readonly #answerers: ReadonlyMap<unknown, Answerer>;
+  readonly #responders: ReadonlyMap<unknown, Responder>;
 
   constructor(parts: InspectionParts) {
-    this.#answerers = new Map(
-      Object.entries({ ...usageAnswerers(parts), ...keyAnswerers(parts), ...requestAnswerers(parts) }),
+    this.#responders = new Map(
+      Object.entries({ ...usageResponders(parts), ...keyResponders(parts), ...requestResponders(parts) }),
     );
   }
 
   /** Undefined: the question is of another kind. Never rejects. */
-  answer(id: number, content: unknown, rights: Rights | undefined): Promise<Buffer> | undefined {
-    const answerer = this.#answerers.get((content as { kind?: unknown } | null)?.kind);
-    return answerer && frameOf(id, () => answerer(content, rights ?? forwardedRights(content)));
+  respond(id: number, content: unknown, rights: Rights | undefined): Promise<Buffer> | undefined {
+    const responder = this.#responders.get((content as { kind?: unknown } | null)?.kind);
+    return responder && frameOf(id, () => responder(content, rights ?? forwardedRights(content)));
   }
 }
 
@@ -31,9 +31,9 @@ function forwardedRights(content: unknown): Rights | undefined {
   return onBehalf && { ...onBehalf, prefixes: Buffer.alloc(0) };
 }
 
-async function frameOf(id: number, answer: () => ReturnType<Answerer>): Promise<Buffer> {
+async function frameOf(id: number, respond: () => ReturnType<Responder>): Promise<Buffer> {
   try {
-    return textFrame(Status.OK, id, JSON.stringify(await answer()));
+    return textFrame(Status.OK, id, JSON.stringify(await respond()));
   } catch (error) {
     return textFrame(Status.REFUSED, id, error instanceof z.ZodError ? z.prettifyError(error) : reasonOf(error));
   }

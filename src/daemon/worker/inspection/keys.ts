@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { byteText, EXPLAINED_KEYS_MAX, type KeyFacts, MISS_CAUSES, readVersion } from '../../../protocol/index.js';
 import type { NativeKeyFacts } from '../../../store/index.js';
 import type { Rights } from '../../auth/rights.js';
-import type { Answerer, InspectionParts } from './question.js';
+import type { InspectionParts, Responder } from './question.js';
 
 /** By the numbers of SlotState. */
 const ROLES = ['none', 'leader', 'replica', 'filling', 'filling'] as const;
@@ -12,7 +12,7 @@ const WRAPPING_BYTES_MAX = 5 * 2 ** 20;
 
 const ExplainQuestion = z.object({ keys: z.array(z.base64().min(1)).max(EXPLAINED_KEYS_MAX) });
 
-export function keyAnswerers({ native, arena }: InspectionParts): Record<string, Answerer> {
+export function keyResponders({ native, arena }: InspectionParts): Record<string, Responder> {
   return {
     explain(content, rights): KeyFacts[] {
       const keys = ExplainQuestion.parse(content).keys.map((key) => Buffer.from(key, 'base64'));

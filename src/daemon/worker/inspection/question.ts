@@ -11,7 +11,7 @@ export interface InspectionParts {
 }
 
 /** Takes the question's JSON, and returns that of the answer. An error is sent as a refusal. */
-export type Answerer = (content: unknown, rights: Rights | undefined) => object | Promise<object>;
+export type Responder = (content: unknown, rights: Rights | undefined) => object | Promise<object>;
 
 /** Each prefix is compared with every key of a walk. */
 const PREFIXES_MAX = 256;

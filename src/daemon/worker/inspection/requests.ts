@@ -8,7 +8,7 @@ import { isRecent, latestClients, type NodeRefusals } from '../../../status/refu
 import type { MonitoredRequests, RequestLine, SlowRequests } from '../../../store/index.js';
 import type { Rights } from '../../auth/rights.js';
 import { isVisible } from './keys.js';
-import { type Answerer, type InspectionParts, Prefixes, visibleList } from './question.js';
+import { type InspectionParts, Prefixes, type Responder, visibleList } from './question.js';
 
 /** Lines of one poll: as many as a worker keeps. Further ones are dropped, which bounds the cost of a monitor. */
 const MONITORED_LINES_MAX = 2_048;
@@ -17,7 +17,7 @@ const SLOW_LINES_MAX = 128;
 
 const MonitorQuestion = z.object({ prefixes: Prefixes, positions: z.base64().default('') });
 
-export function requestAnswerers({ native, arena }: InspectionParts): Record<string, Answerer> {
+export function requestResponders({ native, arena }: InspectionParts): Record<string, Responder> {
   return {
     monitor(content, rights): MonitoredRequests<string> {
       const question = MonitorQuestion.parse(content);

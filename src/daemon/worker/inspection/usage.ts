@@ -10,7 +10,7 @@ import type { ItemSurvey, NativeUsage, OfId, PastReads } from '../../../store/in
 import { monotonicMs } from '../../../system/clock.js';
 import { LARGEST_MAX, type NodeUsage } from '../../../usage/report.js';
 import { LargeSlotFinder } from '../large-slots.js';
-import { type Answerer, type InspectionParts, listOf, Prefixes, visibleOf } from './question.js';
+import { type InspectionParts, listOf, Prefixes, type Responder, visibleOf } from './question.js';
 
 /** Entries of the index that a walk reads. The largest values need all of them. */
 const ENTRIES_MAX = { quick: 200_000, usual: 16_000_000, all: Number.MAX_SAFE_INTEGER };
@@ -34,7 +34,7 @@ const UsageQuestion = z.object({
 });
 const CausesQuestion = z.object({ misses: z.base64() });
 
-export function usageAnswerers(parts: InspectionParts): Record<string, Answerer> {
+export function usageResponders(parts: InspectionParts): Record<string, Responder> {
   const { native, arena, startedAtMs } = parts;
   const walks = new Walks(parts);
   const finder = new LargeSlotFinder(arena, native);

@@ -24,10 +24,10 @@ test('while stand-ins are filled, the metric has the figure of henge status', as
   const incomplete = Buffer.alloc(SLOTS / 8)
     .fill(0xff, 0, 10)
     .toString('base64');
-  const answers = new Map([...'ab'].map((name) => [name, { epoch: 2, incomplete }]));
+  const responses = new Map([...'ab'].map((name) => [name, { epoch: 2, incomplete }]));
   const topology = topologyOf('in', 'in', 'away');
-  const slots = await new UnderReplication(async () => answers).count(topology, alive);
-  expect([slots, assess(topology, answers).underReplicatedSlots]).toEqual([80, 80]);
+  const slots = await new UnderReplication(async () => responses).count(topology, alive);
+  expect([slots, assess(topology, responses).underReplicatedSlots]).toEqual([80, 80]);
 });
 
 test('without stand-ins a scrape asks no other node', async () => {

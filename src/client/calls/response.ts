@@ -24,8 +24,8 @@ import {
   type Freshness,
   valueIfFresh,
 } from '../codec/codec.js';
-import { AnswerKind, type Call, type Found, Mark, ReadFlag } from './call.js';
-import type { CopyAnswer } from './copy-read.js';
+import { type Call, type Found, Mark, ReadFlag, ResultKind } from './call.js';
+import type { CopyResponse } from './copy-read.js';
 
 /** A value with its version and remaining time to live. */
 export interface Entry<T> {
@@ -101,7 +101,7 @@ export const REFUSALS: ReadonlySet<number> = new Set([
  * Hot path: nothing is allocated but the value.
  * @throws HengeError for a value that cannot be decoded, or a status that is an error
  */
-function readAnswer(call: Call, bytes: Buffer, at: number, end: number, deadlineAt: number): unknown {
+function readResult(call: Call, bytes: Buffer, at: number, end: number, deadlineAt: number): unknown {
   const valueAt = at + RESPONSE_HEADER_BYTES + (bytes[at + 7] as number);
   if (valueAt > end) throw new HengeError('PROTOCOL', `an answer's extras are longer than its ${end - at} bytes`);
   if (
@@ -110,54 +110,54 @@ function readAnswer(call: Call, bytes: Buffer, at: number, end: number, deadline
     return call.sequel.run(call, bytes, at);
   }
   if (bytes[at + 4] === Status.OK) {
-    if (call.decoder?.opens(bytes[at + ENCODING_AT] as number, call.answer) && OPENED.has(call.answer)) {
+    if (call.decoder?.opens(bytes[at + ENCODING_AT] as number, call.resultKind) && OPENED.has(call.resultKind)) {
       return openLater(call, foundOf(bytes, at, valueAt, end), deadlineAt);
     }
-    switch (call.answer) {
-      case AnswerKind.FOUND_BYTES:
+    switch (call.resultKind) {
+      case ResultKind.FOUND_BYTES:
         return foundOf(bytes, at, valueAt, end);
-      case AnswerKind.KEPT:
+      case ResultKind.KEPT:
         return keptOf(bytes, at, valueAt, end);
-      case AnswerKind.VALUE:
+      case ResultKind.VALUE:
         return decodeValueSoon(bytes[at + ENCODING_AT] as number, bytes, valueAt, end);
-      case AnswerKind.FRESHNESS:
+      case ResultKind.FRESHNESS:
         return freshnessOf(bytes[at + ENCODING_AT] as number, bytes, valueAt, end);
-      case AnswerKind.LEASE:
+      case ResultKind.LEASE:
         return leaseOf(bytes, at);
-      case AnswerKind.DONE:
+      case ResultKind.DONE:
         return undefined;
-      case AnswerKind.FOUND:
+      case ResultKind.FOUND:
         return true;
-      case AnswerKind.NUMBER:
+      case ResultKind.NUMBER:
         return numberOf(bytes, valueAt, end);
-      case AnswerKind.ENTRY:
+      case ResultKind.ENTRY:
         return entryOf(bytes, at, valueAt, end);
-      case AnswerKind.STORED:
-      case AnswerKind.LOCKED:
+      case ResultKind.STORED:
+      case ResultKind.LOCKED:
         return readVersion(bytes, metaAt(bytes, at));
-      case AnswerKind.COUNT:
+      case ResultKind.COUNT:
         return countOf(numberOf(bytes, valueAt, end), bytes, metaAt(bytes, at));
-      case AnswerKind.BIGINT_COUNT:
+      case ResultKind.BIGINT_COUNT:
         return countOf(decodeBigint(bytes, valueAt, end), bytes, metaAt(bytes, at));
     }
   }
-  if (bytes[at + 4] === Status.NOT_FOUND && call.answer === AnswerKind.VALUE) return undefined;
-  if (bytes[at + 4] === Status.NOT_FOUND && LEASED.has(call.answer)) return leaseOf(bytes, at);
+  if (bytes[at + 4] === Status.NOT_FOUND && call.resultKind === ResultKind.VALUE) return undefined;
+  if (bytes[at + 4] === Status.NOT_FOUND && LEASED.has(call.resultKind)) return leaseOf(bytes, at);
   return readOther(call, readResponse(bytes, at));
 }
 
 /** Whether the value behind this response header is the result as it stands, and has only one caller. */
 export function isPlainBytes(call: Call, header: DataView): boolean {
   const isBytes = header.getUint8(4) === Status.OK && header.getUint8(ENCODING_AT) === Encoding.BYTES;
-  return isBytes && call.answer === AnswerKind.VALUE && call.sharers === undefined;
+  return isBytes && call.resultKind === ResultKind.VALUE && call.sharers === undefined;
 }
 
-const OPENED: ReadonlySet<AnswerKind> = new Set([
-  AnswerKind.VALUE,
-  AnswerKind.ENTRY,
-  AnswerKind.FRESHNESS,
-  AnswerKind.FOUND,
-  AnswerKind.TTL,
+const OPENED: ReadonlySet<ResultKind> = new Set([
+  ResultKind.VALUE,
+  ResultKind.ENTRY,
+  ResultKind.FRESHNESS,
+  ResultKind.FOUND,
+  ResultKind.TTL,
 ]);
 
 /** The decoder runs in a microtask, when the connection has finished with its answers. */
@@ -166,7 +166,7 @@ function openLater(call: Call, found: Found, deadlineAt: number): unknown {
   const reading = {
     key: Buffer.from(call.key),
     flags: call.flags,
-    answer: call.answer,
+    resultKind: call.resultKind,
     purpose: call.purpose,
     deadlineAt,
   };
@@ -201,8 +201,8 @@ function freshnessOf(encoding: number, bytes: Buffer, from: number, to: number):
 }
 
 /** Completes a call with an answer that did not come to the call's own request. */
-export function answerWith(call: Call, answer: Parameters<typeof responseFrame>[0]): void {
-  const frame = responseFrame(answer);
+export function respondWith(call: Call, response: Parameters<typeof responseFrame>[0]): void {
+  const frame = responseFrame(response);
   complete(call, frame, 0, frame.length);
 }
 
@@ -210,14 +210,14 @@ export function answerWith(call: Call, answer: Parameters<typeof responseFrame>[
 export function complete(call: Call, bytes: Buffer, at: number, end: number): void {
   call.responseEncoding = bytes[at + ENCODING_AT] as number;
   try {
-    call.succeed(readAnswer(call, bytes, at, end, call.deadlineAt), end - at);
+    call.succeed(readResult(call, bytes, at, end, call.deadlineAt), end - at);
   } catch (error) {
     call.fail(asError(error));
   }
   if (call.sharers === undefined) return;
   for (const sharer of call.sharers.splice(0)) {
     try {
-      sharer.resolve(readAnswer(call, bytes, at, end, sharer.deadlineAt ?? call.deadlineAt));
+      sharer.resolve(readResult(call, bytes, at, end, sharer.deadlineAt ?? call.deadlineAt));
     } catch (error) {
       sharer.reject(asError(error));
     }
@@ -228,37 +228,37 @@ const asError = (error: unknown): Error => (error instanceof Error ? error : new
 
 function readOther(call: Call, frame: ResponseFrame): unknown {
   const { status } = frame;
-  if (status === Status.OK) return contentOf(call.answer, frame);
-  if (call.answer === AnswerKind.LOCKED && (status === Status.EXISTS || status === Status.QUEUED)) return status;
-  const isOutcome = call.answer === AnswerKind.OUTCOME;
-  const isUnmet = CONDITIONAL.has(call.answer) && (status === Status.EXISTS || status === Status.VERSION_MISMATCH);
+  if (status === Status.OK) return contentOf(call.resultKind, frame);
+  if (call.resultKind === ResultKind.LOCKED && (status === Status.EXISTS || status === Status.QUEUED)) return status;
+  const isOutcome = call.resultKind === ResultKind.OUTCOME;
+  const isUnmet = CONDITIONAL.has(call.resultKind) && (status === Status.EXISTS || status === Status.VERSION_MISMATCH);
   if (status !== Status.NOT_FOUND && !isUnmet) throw errorOf(status, frame.value.toString(), call);
   if (call.isPart || isOutcome) return copyOf(frame);
-  return call.answer === AnswerKind.FOUND ? false : undefined;
+  return call.resultKind === ResultKind.FOUND ? false : undefined;
 }
 
-const CONDITIONAL: ReadonlySet<AnswerKind> = new Set([
-  AnswerKind.OUTCOME,
-  AnswerKind.STORED,
-  AnswerKind.FOUND,
-  AnswerKind.LENGTH,
+const CONDITIONAL: ReadonlySet<ResultKind> = new Set([
+  ResultKind.OUTCOME,
+  ResultKind.STORED,
+  ResultKind.FOUND,
+  ResultKind.LENGTH,
 ]);
 
-const LEASED: ReadonlySet<AnswerKind> = new Set([
-  AnswerKind.FRESHNESS,
-  AnswerKind.LEASE,
-  AnswerKind.KEPT,
-  AnswerKind.FOUND_BYTES,
+const LEASED: ReadonlySet<ResultKind> = new Set([
+  ResultKind.FRESHNESS,
+  ResultKind.LEASE,
+  ResultKind.KEPT,
+  ResultKind.FOUND_BYTES,
 ]);
 
-function contentOf(kind: AnswerKind, frame: ResponseFrame): unknown {
+function contentOf(kind: ResultKind, frame: ResponseFrame): unknown {
   const { value } = frame;
   switch (kind) {
-    case AnswerKind.TTL:
+    case ResultKind.TTL:
       return metaOf(frame).ttlMs;
-    case AnswerKind.BIGINT:
+    case ResultKind.BIGINT:
       return decodeBigint(value, 0, value.length);
-    case AnswerKind.LENGTH:
+    case ResultKind.LENGTH:
       return value.readUInt32LE();
     default:
       return copyOf(frame);
@@ -325,11 +325,11 @@ function leaseOf(bytes: Buffer, at: number): Lease {
   return { isTaken, condition: (hints & Hint.DEGRADED) === 0 ? { ifAbsent: true } : undefined };
 }
 
-export const copyAnswerOf = (answer: ResponseFrame): CopyAnswer<ResponseFrame> => ({
-  version: answer.extras.length >= VERSION_BYTES ? readVersion(answer.extras, 0) : '',
-  isMiss: answer.status !== Status.OK,
-  isLacking: (answer.hints & Hint.LACKING) !== 0,
-  answer,
+export const copyResponseOf = (response: ResponseFrame): CopyResponse<ResponseFrame> => ({
+  version: response.extras.length >= VERSION_BYTES ? readVersion(response.extras, 0) : '',
+  isMiss: response.status !== Status.OK,
+  isLacking: (response.hints & Hint.LACKING) !== 0,
+  response,
 });
 
 /** The epoch of the copy that answered; 0 if the answer does not contain it. */
