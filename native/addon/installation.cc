@@ -32,12 +32,12 @@ bool readInstallation(napi_env env, napi_value value, const View& view, Installa
       !fields.at("rf").integer(1, RF_MAX, &installation->rf) ||
       !fields.optional("settledRf").integer(0, RF_MAX, &installation->settledRf) ||
       !fields.at("isFounding").boolean(&installation->isFounding) ||
-      !readEntries(env, fields, "rowOf", napi_uint16_array, slots, &installation->rowOf)) {
+      !readEntries(env, fields, "replicaSetOf", napi_uint16_array, slots, &installation->rowOf)) {
     return false;
   }
   installation->rowCount = size_t{*std::max_element(installation->rowOf, installation->rowOf + slots)} + 1;
   const size_t entries = installation->rowCount * ROW_MAX;
-  if (!readEntries(env, fields, "rows", napi_uint16_array, entries, &installation->rows) ||
+  if (!readEntries(env, fields, "replicaSets", napi_uint16_array, entries, &installation->rows) ||
       !readEntries(env, fields, "roles", napi_uint8_array, entries, &installation->roles)) {
     return false;
   }

@@ -61,7 +61,7 @@ constexpr uint8_t INHERITED = SETTLED;
 
 enum class RowRole : uint8_t { MEMBER = 0, STAND_IN = 1, RETURNING = 2, AWAY = 3, RECEIVER = 4 };
 
-// While the list of members changes, an entry of a row combines its role with some of these marks (src/ring/rows.ts).
+// While the list of members changes, an entry of a row combines its role with some of these marks (src/ring/replica-sets.ts).
 namespace RowMark {
 constexpr uint8_t ROLE = 0x0f;
 constexpr uint8_t HOME = 0x10;    // leads the slot by the old list

@@ -230,7 +230,7 @@ export async function whereIs(cluster: Henge, keys: readonly string[]) {
     const slot = slotOf(Buffer.from(Henge.partsOf(cluster).settings.hashTags ? key : escapeBraces(key)));
     const leader = routes.leaderOf(slot);
     const { name: node = '', address = '' } = topology.members[leader] ?? {};
-    const others = routes.rowOf(slot).filter((index) => index !== leader);
+    const others = routes.replicaSetOf(slot).filter((index) => index !== leader);
     return { key, slot, node, address, replicas: others.flatMap((index) => topology.members[index]?.name ?? []) };
   });
 }

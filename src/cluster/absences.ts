@@ -1,7 +1,7 @@
 /**
  * The log of absences: when members went away and came back since the cluster was last whole
  * (docs/internals/replication.md, rule 19). It is part of the topology record. A node that missed epochs works out from
- * it which nodes may have taken writes meanwhile (worker/past-rows.ts).
+ * it which nodes may have taken writes meanwhile (worker/past-replica-sets.ts).
  *
  * It describes one list of members and one replication factor. A change of either ends only when every copy is in sync,
  * so the log begins anew there.

@@ -38,7 +38,7 @@ export * from './quotas.js';
 export * from './records.js';
 export * from './regions.js';
 export * from './registry.js';
-export * from './rows.js';
+export * from './replica-sets.js';
 export * from './tables.js';
 export { WorkerCore } from './worker/core.js';
 export { type ClusterSide, Dispatcher } from './worker/dispatcher.js';
@@ -46,7 +46,7 @@ export { DROP_DELAY_MS, logForfeit } from './worker/drops.js';
 export type { ForwardingEntry } from './worker/entry.js';
 export { type ClockReport, type ClusterReport, NO_REPORT, type NodeRole, type WorkerEnv } from './worker/env.js';
 export {
-  addSlotsByRow,
+  addSlotsByReplicaSet,
   bothBits,
   countSlots,
   eitherBits,

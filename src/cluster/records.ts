@@ -107,7 +107,7 @@ export const EpochRecord = z.object({
   gone: z.array(NodeName).default([]),
   /** The grace period is over: stand-ins get old items too, not only new writes. */
   isFilling: z.boolean().default(false),
-  /** The members of the next base. While this is set, data moves (ring/rows.ts). */
+  /** The members of the next base. While this is set, data moves (ring/replica-sets.ts). */
   next: z.array(BaseMember).min(1).optional(),
   /** The change was cancelled: slots go back to the nodes that led them. */
   isCancelled: z.boolean().default(false),

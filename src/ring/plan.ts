@@ -61,14 +61,14 @@ export function planMovement(
   const names = [...new Set([...from.members, ...to.members])].sort();
   const members = new Map(names.map((name) => [name, new MemberMovement(name)]));
   /** Leader first. There are fewer members than copies in a small cluster. */
-  const rowIn = (table: SlotTable, slot: number): MemberMovement[] =>
+  const replicaSetIn = (table: SlotTable, slot: number): MemberMovement[] =>
     Array.from(table.rows.subarray(slot * table.rf, (slot + 1) * table.rf)).flatMap(
       (member) => members.get(table.members[member] ?? '') ?? [],
     );
   const sent: { readonly by: MemberMovement; readonly to: MemberMovement }[] = [];
   let primariesMoved = 0;
   for (let slot = 0; slot < SLOTS; slot++) {
-    const [before, after] = [rowIn(from, slot), rowIn(to, slot)];
+    const [before, after] = [replicaSetIn(from, slot), replicaSetIn(to, slot)];
     const [[leader], [nextLeader]] = [before, after];
     if (leader !== nextLeader) primariesMoved++;
     if (leader !== undefined) leader.slotsBefore++;

@@ -8,7 +8,15 @@
  * Observations rule out members that do not answer, that the slot's leader cannot reach, or that are not in sync.
  * Stand-ins begin empty, so they count only if they are known to be complete. A bypassed member has its copies.
  */
-import { type EpochRows, epochRows, ROW_MAX, RowMark, RowRole, type RowsSource, roleOf } from './rows.js';
+import {
+  type EpochReplicaSets,
+  epochReplicaSets,
+  REPLICAS_MAX,
+  ReplicaMark,
+  ReplicaRole,
+  type ReplicaSetSource,
+  roleOf,
+} from './replica-sets.js';
 
 interface Listed {
   readonly state: string;
@@ -24,8 +32,8 @@ export function withoutBypass<Topology extends { readonly members: readonly List
   return { ...topology, members: topology.members.map((member) => ({ ...member, state: standingOf(member) })) };
 }
 
-export interface RedundancySource extends RowsSource {
-  readonly members: readonly (RowsSource['members'][number] & Listed & { readonly isJoining?: boolean })[];
+export interface RedundancySource extends ReplicaSetSource {
+  readonly members: readonly (ReplicaSetSource['members'][number] & Listed & { readonly isJoining?: boolean })[];
   readonly gone?: readonly string[];
   /** The most members that the cluster had before it shrank. */
   readonly sizeMax?: number;
@@ -60,12 +68,14 @@ export function redundancyOf(topology: RedundancySource, observed: Observations 
   const { rf, members, gone = [], sizeMax = 0 } = topology;
   const size = members.filter(({ isJoining }) => isJoining !== true).length + gone.length;
   const wanted = Math.min(rf, Math.max(size, sizeMax));
-  const made = epochRows(withoutBypass(topology));
-  const tests = entriesOf(made).map((row) => row.flatMap((entry) => testOf(entry, row[0] as Entry, observed) ?? []));
+  const made = epochReplicaSets(withoutBypass(topology));
+  const tests = replicasOf(made).map((replicaSet) =>
+    replicaSet.flatMap((replica) => testOf(replica, replicaSet[0] as Replica, observed) ?? []),
+  );
   const redundancy = { copiesMin: rf, underReplicatedSlots: 0 };
-  for (const [slot, row] of made.rowOf.entries()) {
+  for (const [slot, setIndex] of made.replicaSetOf.entries()) {
     let copies = 0;
-    for (const counts of tests[row] ?? []) if (counts(slot)) copies++;
+    for (const counts of tests[setIndex] ?? []) if (counts(slot)) copies++;
     redundancy.copiesMin = Math.min(redundancy.copiesMin, copies);
     if (copies < wanted) redundancy.underReplicatedSlots++;
   }
@@ -76,20 +86,24 @@ export function redundancyOf(topology: RedundancySource, observed: Observations 
  * Returns a function that counts the slots that some cut links affect. It takes a test for a link, by the numbers of
  * the leader and of the other node. A slot that is being handed over counts if either of its leaders is affected.
  */
-export function cutSlotsCounter(topology: RowsSource): (isCut: (from: number, to: number) => boolean) => CutSlots {
-  const made = epochRows(topology);
-  const rows = entriesOf(made).map((row) => row.filter(({ role }) => role !== RowRole.AWAY));
-  const sizes = new Uint16Array(rows.length);
-  for (const row of made.rowOf) (sizes[row] as number)++;
+export function cutSlotsCounter(
+  topology: ReplicaSetSource,
+): (isCut: (from: number, to: number) => boolean) => CutSlots {
+  const made = epochReplicaSets(topology);
+  const replicaSets = replicasOf(made).map((replicaSet) => replicaSet.filter(({ role }) => role !== ReplicaRole.AWAY));
+  const sizes = new Uint16Array(replicaSets.length);
+  for (const setIndex of made.replicaSetOf) (sizes[setIndex] as number)++;
   const quorum = Math.floor(topology.rf / 2) + 1;
   return (isCut) => {
     const sums = { slots: 0, noQuorumSlots: 0 };
-    for (const [at, row] of rows.entries()) {
-      const cutFrom = ({ number }: Entry) => row.filter((other) => isCut(number, other.number));
-      const affected = row.filter((entry, place) => (place === 0 || entry.mayLead) && cutFrom(entry).length > 0);
+    for (const [at, replicaSet] of replicaSets.entries()) {
+      const cutFrom = ({ number }: Replica) => replicaSet.filter((other) => isCut(number, other.number));
+      const affected = replicaSet.filter(
+        (replica, place) => (place === 0 || replica.mayLead) && cutFrom(replica).length > 0,
+      );
       if (affected.length === 0) continue;
-      const voters = row.filter(({ role }) => role !== RowRole.RECEIVER);
-      const reached = voters.filter(({ number }) => !isCut((row[0] as Entry).number, number));
+      const voters = replicaSet.filter(({ role }) => role !== ReplicaRole.RECEIVER);
+      const reached = voters.filter(({ number }) => !isCut((replicaSet[0] as Replica).number, number));
       sums.slots += sizes[at] as number;
       if (reached.length < Math.min(quorum, voters.length)) sums.noQuorumSlots += sizes[at] as number;
     }
@@ -97,19 +111,19 @@ export function cutSlotsCounter(topology: RowsSource): (isCut: (from: number, to
   };
 }
 
-interface Entry {
+interface Replica {
   readonly number: number;
-  readonly role: RowRole;
+  readonly role: ReplicaRole;
   /** It gives or gets the slot in the change under way. */
   readonly mayLead: boolean;
 }
 
-function entriesOf({ rows, roles }: EpochRows): Entry[][] {
-  const all = Array.from({ length: rows.length / ROW_MAX }, (): Entry[] => []);
-  for (let at = 0; at < rows.length; at++) {
-    const [number, marks] = [rows[at] as number, roles[at] as number];
-    const mayLead = (marks & (RowMark.GOAL | RowMark.FORMER)) !== 0;
-    if (number !== 0) all[Math.floor(at / ROW_MAX)]?.push({ number, role: roleOf(marks), mayLead });
+function replicasOf({ replicaSets, roles }: EpochReplicaSets): Replica[][] {
+  const all = Array.from({ length: replicaSets.length / REPLICAS_MAX }, (): Replica[] => []);
+  for (let at = 0; at < replicaSets.length; at++) {
+    const [number, marks] = [replicaSets[at] as number, roles[at] as number];
+    const mayLead = (marks & (ReplicaMark.GOAL | ReplicaMark.FORMER)) !== 0;
+    if (number !== 0) all[Math.floor(at / REPLICAS_MAX)]?.push({ number, role: roleOf(marks), mayLead });
   }
   return all;
 }
@@ -117,11 +131,11 @@ function entriesOf({ rows, roles }: EpochRows): Entry[][] {
 const always = (): boolean => true;
 
 /** Tells in which slots of its row an entry counts as a copy. Undefined: in none. */
-function testOf({ number, role }: Entry, first: Entry, observed: Observations): Observation['isComplete'] {
+function testOf({ number, role }: Replica, first: Replica, observed: Observations): Observation['isComplete'] {
   const [own, leader] = [observed.get(number), observed.get(first.number)];
   if (own?.isSilent || leader?.unreachable?.includes(number)) return undefined;
-  if (role === RowRole.STAND_IN) return own?.isComplete;
-  if (role !== RowRole.MEMBER) return undefined;
+  if (role === ReplicaRole.STAND_IN) return own?.isComplete;
+  if (role !== ReplicaRole.MEMBER) return undefined;
   // Replicas of a silent leader are out of sync with it, but they are what is left of the slot.
   return leader?.isSilent || number === first.number ? always : (own?.isComplete ?? always);
 }

@@ -7,7 +7,7 @@
  */
 
 import { bytes, percent } from '../formats/wording.js';
-import { type RowsSource, readTable, TABLE_RANKS } from '../ring/index.js';
+import { type ReplicaSetSource, readTable, TABLE_RANKS } from '../ring/index.js';
 
 /** A share that has refused writes is full from here on. What is left is the gap below the last item that fitted. */
 const FULL_PART = 0.99;
@@ -23,7 +23,7 @@ export interface ShareStats {
   readonly protectionsRefused?: number;
 }
 
-export interface ShareTopology extends RowsSource {
+export interface ShareTopology extends ReplicaSetSource {
   readonly members: readonly { readonly name: string; readonly number: number; readonly state: string }[];
 }
 

@@ -4,7 +4,15 @@ import { keyText } from '../formats/keys.js';
 import { parseSize, sizeAdvice } from '../formats/units.js';
 import { bytes, wholePercent } from '../formats/wording.js';
 import { byteText } from '../protocol/index.js';
-import { epochRows, type MemoryKinds, ROW_MAX, RowRole, type RowsSource, roleOf, roomOf } from '../ring/index.js';
+import {
+  epochReplicaSets,
+  type MemoryKinds,
+  REPLICAS_MAX,
+  ReplicaRole,
+  type ReplicaSetSource,
+  roleOf,
+  roomOf,
+} from '../ring/index.js';
 
 /** Shares that add up to 100 % may exceed 1 by rounding. */
 const ROUNDING = 1e-9;
@@ -67,21 +75,25 @@ export interface Capacity {
   readonly slotShare: number;
 }
 
-type Layout = RowsSource & { readonly members: readonly { readonly name: string; readonly number: number }[] };
+type Layout = ReplicaSetSource & { readonly members: readonly { readonly name: string; readonly number: number }[] };
 
 /** Judges the members whose memory is known; undefined if there is none. */
 export function capacityOf(layout: Layout, memories: ReadonlyMap<string, MemoryKinds>): Capacity | undefined {
-  const { rowOf, rows, roles } = epochRows(layout);
+  const { replicaSetOf, replicaSets, roles } = epochReplicaSets(layout);
   const slots = new Map<number | undefined, number>();
-  for (const row of rowOf) {
-    for (let at = row * ROW_MAX; at < (row + 1) * ROW_MAX && rows[at] !== 0; at++) {
-      if (roleOf(roles[at] ?? 0) !== RowRole.AWAY) slots.set(rows[at], (slots.get(rows[at]) ?? 0) + 1);
+  for (const setIndex of replicaSetOf) {
+    for (let at = setIndex * REPLICAS_MAX; at < (setIndex + 1) * REPLICAS_MAX && replicaSets[at] !== 0; at++) {
+      if (roleOf(roles[at] ?? 0) !== ReplicaRole.AWAY)
+        slots.set(replicaSets[at], (slots.get(replicaSets[at]) ?? 0) + 1);
     }
   }
   const members: readonly { readonly name: string; readonly number: number }[] = layout.members;
   return members
     .map(({ name, number }) => {
-      const [roomBytes, slotShare] = [roomOf(memories.get(name) ?? {}, 1), (slots.get(number) ?? 0) / rowOf.length];
+      const [roomBytes, slotShare] = [
+        roomOf(memories.get(name) ?? {}, 1),
+        (slots.get(number) ?? 0) / replicaSetOf.length,
+      ];
       return { bytes: Math.round(roomBytes / slotShare), node: name, roomBytes, slotShare };
     })
     .filter(({ roomBytes, slotShare }) => roomBytes > 0 && slotShare > 0)

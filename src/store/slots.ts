@@ -2,7 +2,7 @@
  * The state of slots on a node, and what the node knows of other nodes' copies. native/store/replication.h explains the
  * states and flags.
  */
-import type { EpochRows } from '../ring/index.js';
+import type { EpochReplicaSets } from '../ring/index.js';
 
 /** The state of a slot on this node. */
 export const SlotState = { NONE: 0, PRIMARY: 1, REPLICA: 2, JOINING: 3, TAKING_OVER: 4 } as const;
@@ -21,7 +21,7 @@ export const SlotFlag = {
 } as const;
 
 /** An epoch, in the form in which the store installs it. */
-export interface Installation extends Pick<EpochRows, 'rowOf' | 'rows' | 'roles'> {
+export interface Installation extends Pick<EpochReplicaSets, 'replicaSetOf' | 'replicaSets' | 'roles'> {
   readonly epoch: number;
   readonly rf: number;
   /** While the replication factor changes: the factor by which settled slots count acknowledgements. */

@@ -96,7 +96,7 @@ class Story implements Disposable {
 
   /** The nodes with the copies of KEYS[slot], the leader first. */
   copiesOf(slot: number): SimNode[] {
-    return this.world.layout.baseRow(slot).map((number) => this.world.nodes[number - 1] as SimNode);
+    return this.world.layout.baseReplicaSet(slot).map((number) => this.world.nodes[number - 1] as SimNode);
   }
 
   [Symbol.dispose](): void {

@@ -5,7 +5,7 @@
  */
 import { installationOf, type TopologyMember, type TopologyView } from '../../src/cluster/index.js';
 import { helloExtras, Opcode, Role, readResponse, requestFrame, Status } from '../../src/protocol/index.js';
-import { ROW_MAX, slotOf } from '../../src/ring/index.js';
+import { REPLICAS_MAX, slotOf } from '../../src/ring/index.js';
 import type { Installation } from '../../src/store/index.js';
 import { CopyNode, type CopyWorker, SLOTS, type Stream } from './copy-node.js';
 import { withTables } from './tables.js';
@@ -144,17 +144,17 @@ export class Copies {
   }
 
   /** Numbers of the nodes in the key's row, the leader first. */
-  rowOf(key: string): number[] {
+  replicaSetOf(key: string): number[] {
     if (this.#installation?.epoch !== this.view.epoch) {
       this.#installation = installationOf(this.view);
     }
-    const { rowOf, rows } = this.#installation;
-    const at = (rowOf[slotOf(key) % SLOTS] as number) * ROW_MAX;
-    return [...rows.subarray(at, at + ROW_MAX)].filter((number) => number !== 0);
+    const { replicaSetOf, replicaSets } = this.#installation;
+    const at = (replicaSetOf[slotOf(key) % SLOTS] as number) * REPLICAS_MAX;
+    return [...replicaSets.subarray(at, at + REPLICAS_MAX)].filter((number) => number !== 0);
   }
 
   leaderOf(key: string): number {
-    return this.rowOf(key)[0] as number;
+    return this.replicaSetOf(key)[0] as number;
   }
 
   /** Sends a request to a node. The result returns the answer, or undefined until there is one. */

@@ -1,6 +1,6 @@
 /** Two memories of one cluster, joined by a link whose bytes the test carries. */
 import { helloExtras, Opcode, Role, requestFrame, SLOTS } from '../../src/protocol/index.js';
-import { ROW_MAX } from '../../src/ring/index.js';
+import { REPLICAS_MAX } from '../../src/ring/index.js';
 import { loadAddon, type NativeArena, type NativeWorker } from '../../src/store/index.js';
 
 const addon = loadAddon();
@@ -32,10 +32,14 @@ export class Node {
     this.install(1);
   }
 
-  install(epoch: number, row = [LEADER, COPY]): boolean {
-    const [rowOf, rows, roles] = [new Uint16Array(SLOTS), new Uint16Array(ROW_MAX), new Uint8Array(ROW_MAX)];
-    rows.set(row);
-    return this.worker.install({ epoch, rf: 2, rowOf, rows, roles, isFounding: true }) !== undefined;
+  install(epoch: number, replicaSet = [LEADER, COPY]): boolean {
+    const [replicaSetOf, replicaSets, roles] = [
+      new Uint16Array(SLOTS),
+      new Uint16Array(REPLICAS_MAX),
+      new Uint8Array(REPLICAS_MAX),
+    ];
+    replicaSets.set(replicaSet);
+    return this.worker.install({ epoch, rf: 2, replicaSetOf, replicaSets, roles, isFounding: true }) !== undefined;
   }
 
   /** Gives `bytes` to one connection, and returns what all connections are sent afterwards. */

@@ -10,7 +10,7 @@
  */
 import type { Copy } from '../../src/cluster/worker/coverage.js';
 import { type Evidence, judge } from '../../src/cluster/worker/failover.js';
-import type { PastRow } from '../../src/cluster/worker/past-rows.js';
+import type { PastReplicaSet } from '../../src/cluster/worker/past-replica-sets.js';
 
 export interface Write {
   readonly epoch: number;
@@ -32,7 +32,7 @@ interface ModelNode {
 interface State {
   readonly nodes: ModelNode[];
   /** The newest first. */
-  rows: PastRow[];
+  replicaSets: PastReplicaSet[];
   writes: Write[];
   leader: number;
   /** The evidence of a leader that still waits for absent copies. */
@@ -91,18 +91,25 @@ class Histories {
       const epoch = Number(number < this.bounds.rf);
       return { presence: 'in', isInSync: epoch > 0, isUnproven: false, completeIn: epoch, sureIn: epoch, keptSince: 0 };
     });
-    const state: State = { nodes, rows: [this.#rowOf(nodes, 1)], writes: [], leader: 0, doubt: undefined, story: '' };
+    const state: State = {
+      nodes,
+      replicaSets: [this.#replicaSetOf(nodes, 1)],
+      writes: [],
+      leader: 0,
+      doubt: undefined,
+      story: '',
+    };
     this.#write(state);
     this.#goOn(state, 0);
   }
 
   #goOn(before: State, faultsBefore: number): void {
-    if (before.rows.length === this.bounds.epochs) return;
+    if (before.replicaSets.length === this.bounds.epochs) return;
     for (const events of this.#eventsOf(before, 0, EVENTS_MAX)) {
       const faults =
         faultsBefore + events.filter(([, event]) => event === 'goes away' || event === 'returns empty').length;
       const state = events.length === 0 ? undefined : this.#nextEpoch(before, events, faults);
-      if (state === undefined || state.rows.length === this.bounds.epochs) continue;
+      if (state === undefined || state.replicaSets.length === this.bounds.epochs) continue;
       for (const catchesUp of state.doubt === undefined ? [false, true] : [false]) {
         const next = copyOf(state, catchesUp ? ' (caught up)' : '');
         if (catchesUp) this.#catchUp(next);
@@ -127,7 +134,7 @@ class Histories {
   }
 
   /** Absent members are struck out, the next ones stand in, and returning members stand at the end. */
-  #rowOf(nodes: readonly ModelNode[], epoch: number): PastRow {
+  #replicaSetOf(nodes: readonly ModelNode[], epoch: number): PastReplicaSet {
     const { rf } = this.bounds;
     const having = (presence: string) => this.#members.filter((number) => nodes[number]?.presence === presence);
     const voters = [...having('in').slice(0, rf), ...having('returning').filter((number) => number < rf)];
@@ -140,7 +147,7 @@ class Histories {
   #nextEpoch(before: State, events: readonly (readonly [number, Event])[], faults: number): State | undefined {
     const state = copyOf(before, `; ${events.map((event) => event.join(' ')).join(', ')}`);
     const { nodes } = state;
-    const epoch = before.rows.length + 1;
+    const epoch = before.replicaSets.length + 1;
     for (const [number, event] of events) {
       const node = nodes[number] as ModelNode;
       node.presence = event === 'goes away' ? 'away' : event === 'is restored' ? 'in' : 'returning';
@@ -150,24 +157,25 @@ class Histories {
       state.writes = state.writes.map((write) => ({ ...write, holders: write.holders & ~bitOf(number) }));
       if (number === state.leader) state.leader = -1;
     }
-    const row = this.#rowOf(nodes, epoch);
-    const [leader] = row.voters;
+    const replicaSet = this.#replicaSetOf(nodes, epoch);
+    const [leader] = replicaSet.voters;
     if (leader === undefined) return undefined;
-    state.rows = [row, ...before.rows];
-    if (leader === state.leader) this.#keepLeader(state, row);
+    state.replicaSets = [replicaSet, ...before.replicaSets];
+    if (leader === state.leader) this.#keepLeader(state, replicaSet);
     else this.#failOver(state, leader, faults);
     return state;
   }
 
-  #keepLeader(state: State, { epoch, voters }: PastRow): void {
-    const { nodes, rows, leader, doubt } = state;
+  #keepLeader(state: State, { epoch, voters }: PastReplicaSet): void {
+    const { nodes, replicaSets, leader, doubt } = state;
     const isMissing = (number: number, self: number): boolean =>
       !voters.includes(number) ||
       (number !== self && nodes[number]?.presence === 'returning' && this.bounds.doubtsReturns !== false);
     for (const [number, node] of nodes.entries()) {
       node.isInSync &&= voters.includes(number);
       if (!node.isInSync) continue;
-      node.isUnproven ||= number !== leader && (rows[1] as PastRow).voters.some((other) => isMissing(other, number));
+      node.isUnproven ||=
+        number !== leader && (replicaSets[1] as PastReplicaSet).voters.some((other) => isMissing(other, number));
       node.completeIn = epoch;
       if (!node.isUnproven) node.sureIn = epoch;
     }
@@ -175,10 +183,18 @@ class Histories {
   }
 
   #failOver(state: State, leader: number, faults: number): void {
-    const { rows, story } = state;
+    const { replicaSets, story } = state;
     const copies = new Map([[leader, this.#copyAt(state, leader, true)]]);
     const [members, quorum] = [this.#members, this.#quorum];
-    const alone: Evidence = { self: leader, epoch: rows.length, quorum, members, copies, rows, coming: undefined };
+    const alone: Evidence = {
+      self: leader,
+      epoch: replicaSets.length,
+      quorum,
+      members,
+      copies,
+      replicaSets,
+      coming: undefined,
+    };
     const others = this.#presentIn(state).filter((number) => number !== leader);
     for (const responders of subsetsOf(others)) {
       const evidence = this.#withCopies(state, alone, responders);
@@ -207,8 +223,8 @@ class Histories {
     if (isFinal) state.writes = state.writes.filter(({ level, epoch }) => level !== 'one' || epoch > staleBefore);
     node.isInSync = state.doubt === undefined;
     node.isUnproven = false;
-    if (!isHiding) node.completeIn = state.rows.length;
-    if (state.doubt === undefined) node.sureIn = state.rows.length;
+    if (!isHiding) node.completeIn = state.replicaSets.length;
+    if (state.doubt === undefined) node.sureIn = state.replicaSets.length;
   }
 
   #presentIn({ nodes }: State): number[] {
@@ -228,7 +244,7 @@ class Histories {
 
   /** Stand-ins get no old items. */
   #catchUp(state: State): void {
-    const { epoch, voters } = state.rows[0] as PastRow;
+    const { epoch, voters } = state.replicaSets[0] as PastReplicaSet;
     const replicas = voters.filter((number) => number < this.bounds.rf);
     for (const number of replicas)
       Object.assign(state.nodes[number] as ModelNode, {
@@ -244,7 +260,7 @@ class Histories {
   }
 
   #write(state: State): void {
-    const { epoch, voters } = state.rows[0] as PastRow;
+    const { epoch, voters } = state.replicaSets[0] as PastReplicaSet;
     const quorums = subsetsOf(voters).filter((some) => some.length === this.#quorum && some.includes(state.leader));
     state.writes = [
       ...state.writes,

@@ -98,7 +98,7 @@ async function look(inquiry: Inquiry, key: Buffer): Promise<Look> {
 /** The names of the nodes that should have the slot, and gave no facts. */
 function silentCopies({ topology, silences }: Inquiry, slot: number): string[] {
   if (silences.size === 0 || topology.members.length === 1) return [...silences.keys()];
-  const names = new Routes(topology).rowOf(slot).flatMap((member) => topology.members[member]?.name ?? []);
+  const names = new Routes(topology).replicaSetOf(slot).flatMap((member) => topology.members[member]?.name ?? []);
   return names.filter((name) => silences.has(name));
 }
 

@@ -226,7 +226,7 @@ export class ClusterMap {
     const members = this.routes?.topology.members ?? [];
     const isStopping = (member: number): boolean =>
       members[member]?.isResting === true && this.#links[member]?.isDoubtful === false;
-    return this.routes?.rowOf(slot).some(isStopping) === true;
+    return this.routes?.replicaSetOf(slot).some(isStopping) === true;
   }
 
   /** A node refused the slot in this epoch. True: another node leads it now, or will in a moment. */

@@ -14,15 +14,15 @@
 
 import type { HandedSlots } from '../../protocol/index.js';
 import {
-  type EpochRows,
+  type EpochReplicaSets,
   leaderFinder,
   NO_NODE,
   type PublishedTable,
+  ReplicaMark,
+  ReplicaRole,
   type RingMember,
-  RowMark,
-  RowRole,
+  replicaSetFinder,
   roleOf,
-  rowFinder,
   SLOTS,
 } from '../../ring/index.js';
 import type { Quota } from '../calls/copy-read.js';
@@ -99,7 +99,7 @@ export class Routes {
   /** For each node number its member; NO_NODE, or nothing, for unused numbers. */
   readonly #members: Uint16Array;
   /** Made when a row is first needed. Most requests need only the leaders. */
-  #findRow: ((slot: number) => EpochRows) | undefined;
+  #findReplicaSet: ((slot: number) => EpochReplicaSets) | undefined;
   #idle: readonly string[] | undefined;
 
   /** `topology` may be replaced by a newer one of the same epoch: then only addresses differ. */
@@ -116,7 +116,10 @@ export class Routes {
    */
   turn(slot: number, member: number): boolean {
     if (!this.isChanging) return false;
-    const candidates = this.#inRow(slot, (entry) => (entry & (RowMark.FORMER | RowMark.GOAL)) !== 0);
+    const candidates = this.#inReplicaSet(
+      slot,
+      (roleBits) => (roleBits & (ReplicaMark.FORMER | ReplicaMark.GOAL)) !== 0,
+    );
     const other = candidates.find((candidate) => candidate !== member);
     if (other === undefined) return false;
     if (this.leaderOf(slot) === member) this.#leaders[slot] = other;
@@ -153,19 +156,21 @@ export class Routes {
   /** The members that may be read: the leader, if any, then the others that are in sync or were. */
   copiesOf(slot: number): number[] {
     const leader = this.leaderOf(slot);
-    const others = this.#inRow(slot, (entry) => roleOf(entry) === RowRole.MEMBER).filter((one) => one !== leader);
+    const others = this.#inReplicaSet(slot, (roleBits) => roleOf(roleBits) === ReplicaRole.MEMBER).filter(
+      (one) => one !== leader,
+    );
     return leader === NO_NODE ? others : [leader, ...others];
   }
 
   /** All members of the slot's row, including those that are away or not in sync. */
-  rowOf(slot: number): number[] {
-    return this.#inRow(slot, () => true);
+  replicaSetOf(slot: number): number[] {
+    return this.#inReplicaSet(slot, () => true);
   }
 
-  /** The members in a slot's row whose entry, a RowRole with its RowMarks, is wanted. */
-  #inRow(slot: number, isWanted: (entry: number) => boolean): number[] {
-    this.#findRow ??= rowFinder(this.topology);
-    const { rows: numbers, roles } = this.#findRow(slot);
+  /** The members in a slot's row whose entry, a ReplicaRole with its RowMarks, is wanted. */
+  #inReplicaSet(slot: number, isWanted: (roleBits: number) => boolean): number[] {
+    this.#findReplicaSet ??= replicaSetFinder(this.topology);
+    const { replicaSets: numbers, roles } = this.#findReplicaSet(slot);
     const found: number[] = [];
     for (let at = 0; at < numbers.length && numbers[at] !== 0; at++) {
       if (isWanted(roles[at] as number)) found.push(this.#members[numbers[at] as number] ?? NO_NODE);
@@ -176,7 +181,9 @@ export class Routes {
   /** The member that hands the slot over and the one that gets it; empty if the slot keeps its leader. */
   handOverOf(slot: number): number[] {
     if (!this.isChanging) return [];
-    return [RowMark.FORMER, RowMark.GOAL].flatMap((mark) => this.#inRow(slot, (entry) => (entry & mark) !== 0));
+    return [ReplicaMark.FORMER, ReplicaMark.GOAL].flatMap((mark) =>
+      this.#inReplicaSet(slot, (roleBits) => (roleBits & mark) !== 0),
+    );
   }
 
   /** Names of the demoted members that lead no slot in this epoch. */
@@ -208,9 +215,9 @@ export class Routes {
         isUsable,
       );
     const hasOtherQuorums = this.isChanging && nextRf === undefined;
-    const coming = hasOtherQuorums ? this.#inRow(slot, (entry) => (entry & RowMark.NEXT) !== 0) : [];
+    const coming = hasOtherQuorums ? this.#inReplicaSet(slot, (roleBits) => (roleBits & ReplicaMark.NEXT) !== 0) : [];
     const copies = this.copiesOf(slot);
-    const voters = this.#inRow(slot, (entry) => roleOf(entry) !== RowRole.RECEIVER);
+    const voters = this.#inReplicaSet(slot, (roleBits) => roleOf(roleBits) !== ReplicaRole.RECEIVER);
     const bypassed = voters.filter((member) => all[member]?.isBypassed && !copies.includes(member));
     // With up to three copies, a row with a returning member has so few others that all are asked, the leader too.
     const widens = (member: number): boolean =>

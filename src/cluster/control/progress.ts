@@ -8,7 +8,7 @@
  * left, slots count instead.
  */
 import { type AliveRecord, type BaseMember, baseOf, type MemberRecord, type TopologyView } from '../records.js';
-import { changingSlots } from '../rows.js';
+import { changingSlots } from '../replica-sets.js';
 import { obstacleToFactor } from './factor.js';
 
 /** A pace that was measured for less time than this says nothing. */

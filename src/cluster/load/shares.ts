@@ -4,7 +4,7 @@
  * Load is requests per second. A hot slot's load counts for the node that leads it at present, whichever node measured
  * it. So the shares are right immediately after a swap, and the same reports do not cause another one.
  */
-import { leaderFinder, type RowsSource, readTable, TABLE_RANKS } from '../../ring/index.js';
+import { leaderFinder, type ReplicaSetSource, readTable, TABLE_RANKS } from '../../ring/index.js';
 
 /** The length of a round (rounds.ts), and of the time that a report covers. */
 export const LOAD_ROUND_MS = 15_000;
@@ -30,8 +30,8 @@ export const SLOT_SHARE_MIN = 0.002;
 /** Reports by the nodes' names. */
 export type Loads = ReadonlyMap<string, NodeLoad>;
 
-export interface LoadedTopology extends RowsSource {
-  readonly members: readonly (RowsSource['members'][number] & {
+export interface LoadedTopology extends ReplicaSetSource {
+  readonly members: readonly (ReplicaSetSource['members'][number] & {
     readonly name: string;
     readonly weight: number;
     readonly isDemoted?: boolean;

@@ -88,29 +88,34 @@ export function planSwaps(view: TopologyView, reports: Loads, thresholds: Thresh
   const verdict = verdictWithoutSearch(view, before, thresholds);
   if (verdict !== undefined) return { verdict, ...none };
 
-  const rows = new Rows(view);
+  const replicaSets = new ReplicaSets(view);
   const loads = movableOf(reports, replicasIn(view));
   const hot = slotLoadsOf(loads).slice(0, CANDIDATES_MAX);
   const candidates = hot.map(([slot, rate]): Candidate => {
-    return { slot, share: rate / before.requestsPerSecond, copies: rows.copiesOf(slot), leader: rows.leaderOf(slot) };
+    return {
+      slot,
+      share: rate / before.requestsPerSecond,
+      copies: replicaSets.copiesOf(slot),
+      leader: replicaSets.leaderOf(slot),
+    };
   });
   const chosen = new Map([
     ...candidates.map(({ slot, leader }) => [slot, leader] as const),
     ...search(candidates, before),
   ]);
-  const exceptions = rows.exceptionsWith(chosen);
-  const leaderAfter = (slot: number): number => exceptions.get(slot) ?? rows.homeOf(slot);
+  const exceptions = replicaSets.exceptionsWith(chosen);
+  const leaderAfter = (slot: number): number => exceptions.get(slot) ?? replicaSets.homeOf(slot);
   const nameOf = (index: number): string => members[index]?.name ?? '';
-  const swaps = rows.slots
-    .filter((slot) => leaderAfter(slot) !== rows.leaderOf(slot))
-    .map((slot): Swap => ({ slot, from: nameOf(rows.leaderOf(slot)), to: nameOf(leaderAfter(slot)) }));
+  const swaps = replicaSets.slots
+    .filter((slot) => leaderAfter(slot) !== replicaSets.leaderOf(slot))
+    .map((slot): Swap => ({ slot, from: nameOf(replicaSets.leaderOf(slot)), to: nameOf(leaderAfter(slot)) }));
   const unreported = swaps.filter(({ slot }) => !chosen.has(slot));
   const after = sharesOf(view, withUnreported(loads, unreported), (slot) => members[leaderAfter(slot)]?.number ?? 0);
   const gainMin = Math.max(thresholds.gainMin, GAIN_ERRORS_MIN * errorOf(before, loads));
   if (after.peak > before.peak * (1 - gainMin)) return { verdict: 'no-gain', ...none };
 
   const preferred = members
-    .map(({ name }, index) => ({ name, slots: rows.slots.filter((slot) => exceptions.get(slot) === index) }))
+    .map(({ name }, index) => ({ name, slots: replicaSets.slots.filter((slot) => exceptions.get(slot) === index) }))
     .filter(({ slots }) => slots.length > 0);
   return { verdict: 'swap', epoch, before, after, swaps, leaders: preferred };
 }
@@ -204,7 +209,7 @@ function bestSwap(candidates: readonly Candidate[], costOf: (node: number, added
  * The published table beside the one without exceptions. The present exceptions follow from the two, and not from the
  * epoch's list: a coordinator of an older release drops that list and keeps the table.
  */
-class Rows {
+class ReplicaSets {
   readonly slots: readonly number[];
   readonly leaderOf: (slot: number) => number;
   readonly #homes: Uint16Array;

@@ -2,7 +2,7 @@
  * Estimates the bytes that this node still has to send to one receiver of a rebalance. Slots count by their own size,
  * because one hash tag may have most of the data. A slot in which the receiver only missed some writes counts as sent.
  */
-import { RowRole } from '../../ring/index.js';
+import { ReplicaRole } from '../../ring/index.js';
 import type { Portion } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
 import { bothBits, isNoSlot } from './slot-bits.js';
@@ -15,7 +15,7 @@ interface Receiver {
 }
 
 export function bytesToMove({ native }: WorkerEnv, { layout, sets }: Survey, { number, leg }: Receiver): number {
-  const received = bothBits(sets.led, layout.slotsOf(number, RowRole.RECEIVER));
+  const received = bothBits(sets.led, layout.slotsOf(number, ReplicaRole.RECEIVER));
   if (isNoSlot(received)) return 0;
   const waitingBytes = native.bytesIn(bothBits(received, native.peerBits(number).whole));
   const whole = leg?.portions.filter(({ sinceMs }) => sinceMs === 0) ?? [];

@@ -19,7 +19,7 @@
 
 import assert from 'node:assert';
 import { backoffMs, Feature, Status } from '../../protocol/index.js';
-import { RowRole } from '../../ring/index.js';
+import { ReplicaRole } from '../../ring/index.js';
 import { type PeerBits, type Portion, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import { bytesToMove } from './backlog.js';
 import { Census, type Shortfall } from './census.js';
@@ -247,7 +247,7 @@ export class CatchUp {
     const census = this.#takeCensus(number);
     const bits = this.env.native.peerBits(number);
     const due = bothBits(this.#lacking(survey, number, bits), bits.missed);
-    const repairs = withoutBits(due, survey.layout.slotsOf(number, RowRole.RECEIVER));
+    const repairs = withoutBits(due, survey.layout.slotsOf(number, ReplicaRole.RECEIVER));
     const isMove = isNoSlot(repairs);
     if (isMove && (isNoSlot(due) || this.parts.pace.isPaused)) return;
     const hotSent = this.#hotSent.get(number) ?? noSlots(this.env.arena.slots);
@@ -287,7 +287,7 @@ export class CatchUp {
       });
     }
     if (room.freeBytes === undefined) return undefined;
-    const slots = countSlots(survey.layout.slotsOf(number, RowRole.RECEIVER));
+    const slots = countSlots(survey.layout.slotsOf(number, ReplicaRole.RECEIVER));
     return room.freeBytes > slots * this.#bytesPerSlot(survey) * ROOM_FACTOR;
   }
 

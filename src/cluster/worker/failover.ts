@@ -23,10 +23,10 @@
  * test/unit/cluster/failover-model.test.ts checks both against every small history.
  */
 import { type Copy, isOlderThan, OUTRUN } from './coverage.js';
-import type { PastRow } from './past-rows.js';
+import type { PastReplicaSet } from './past-replica-sets.js';
 
 /** Nodes of which any quorum could acknowledge writes in an epoch. */
-export type VotingRow = Pick<PastRow, 'epoch' | 'voters'>;
+export type VotingSet = Pick<PastReplicaSet, 'epoch' | 'voters'>;
 
 export interface Evidence {
   readonly self: number;
@@ -38,9 +38,9 @@ export interface Evidence {
   /** The merged copies by node number, this node's included. */
   readonly copies: ReadonlyMap<number, Copy>;
   /** The replica sets from `epoch` back to the beginning of the log. Iterated several times. */
-  readonly rows: Iterable<PastRow>;
+  readonly replicaSets: Iterable<PastReplicaSet>;
   /** The replica set that a membership change was to give the slot. Only the lost leader knew whether it counted. */
-  readonly coming: VotingRow | undefined;
+  readonly coming: VotingSet | undefined;
 }
 
 export interface Verdict {
@@ -105,10 +105,13 @@ export function judge(evidence: Evidence): Verdict {
   const { self, epoch, quorum, copies } = evidence;
   const own = copies.get(self) as Copy;
   const best = [...copies.values()].reduce((one, other) => (other.completeIn > one.completeIn ? other : one), own);
-  const { gaps, rows } = findGaps(evidence, best);
-  const open = quorum === 1 ? [] : votingRows(evidence, false).filter((row) => isOpen(evidence, row, false));
+  const { gaps, replicaSets } = findGaps(evidence, best);
+  const open =
+    quorum === 1 ? [] : votingSets(evidence, false).filter((replicaSet) => isOpen(evidence, replicaSet, false));
   const unproven = findUnproven(evidence);
-  const unheardOf = (some: readonly VotingRow[]) => [...new Set(some.flatMap((row) => unheardIn(evidence, row)))];
+  const unheardOf = (some: readonly VotingSet[]) => [
+    ...new Set(some.flatMap((replicaSet) => unheardIn(evidence, replicaSet))),
+  ];
 
   // An older copy may have brought in keys whose deletes the best one has forgotten.
   const floorEpoch = best === own ? 0 : Math.min(best.floorEpoch, best.completeIn);
@@ -118,56 +121,64 @@ export function judge(evidence: Evidence): Verdict {
   const lacksWrites = gapEpoch !== undefined || open.length > 0;
   return {
     isCovered: !lacksWrites && unproven.length === 0,
-    useful: unheardOf([...rows, ...open, ...unproven]),
-    awaited: unheardOf([...rows, ...open]),
-    isQuorumAwaited: rows.some((row) => row.writes !== 'none' && unheardIn(evidence, row).length >= quorum),
+    useful: unheardOf([...replicaSets, ...open, ...unproven]),
+    awaited: unheardOf([...replicaSets, ...open]),
+    isQuorumAwaited: replicaSets.some(
+      (replicaSet) => replicaSet.writes !== 'none' && unheardIn(evidence, replicaSet).length >= quorum,
+    ),
     awaitedBefore: Math.max(
       0,
-      ...open.filter((row) => unheardIn(evidence, row).length > 0).map((row) => row.epoch + 1),
+      ...open
+        .filter((replicaSet) => unheardIn(evidence, replicaSet).length > 0)
+        .map((replicaSet) => replicaSet.epoch + 1),
     ),
     lacksWrites,
-    missing: [...gaps, ...open].flatMap((row) => missingIn(evidence, row, false)),
+    missing: [...gaps, ...open].flatMap((replicaSet) => missingIn(evidence, replicaSet, false)),
     staleBefore: gapEpoch ?? belowFloor,
-    isFinal: gapEpoch === undefined || unheardOf(hasLagged ? [...rows, ...open] : rows).length === 0,
+    isFinal: gapEpoch === undefined || unheardOf(hasLagged ? [...replicaSets, ...open] : replicaSets).length === 0,
     floorEpoch,
   };
 }
 
-const unheardIn = ({ copies, members }: Evidence, { voters }: VotingRow): number[] =>
+const unheardIn = ({ copies, members }: Evidence, { voters }: VotingSet): number[] =>
   voters.filter((number) => !copies.has(number) && members.includes(number));
 
 /** The gaps, and the rows whose nodes are worth asking: back to the best copy, or to a gap that nobody can fill. */
-function findGaps(evidence: Evidence, best: Copy): { gaps: PastRow[]; rows: PastRow[] } {
+function findGaps(evidence: Evidence, best: Copy): { gaps: PastReplicaSet[]; replicaSets: PastReplicaSet[] } {
   const { self, copies, members } = evidence;
   const isWitness = (number: number, epoch: number): boolean => {
     const copy = copies.get(number);
     // This node's own floor has kept out the older versions of what it forgot.
     return copy !== undefined && copy.keptSince <= epoch && (number === self || copy.floorEpoch < epoch);
   };
-  const [gaps, rows]: [PastRow[], PastRow[]] = [[], []];
-  for (const row of evidence.rows) {
-    rows.push(row);
-    if (row.epoch <= best.completeIn) return { gaps, rows };
-    if (row.writes === 'none' || row.voters.some((number) => isWitness(number, row.epoch))) continue;
-    gaps.push(row);
-    if (unheardIn(evidence, row).length === 0) return { gaps, rows };
+  const [gaps, replicaSets]: [PastReplicaSet[], PastReplicaSet[]] = [[], []];
+  for (const replicaSet of evidence.replicaSets) {
+    replicaSets.push(replicaSet);
+    if (replicaSet.epoch <= best.completeIn) return { gaps, replicaSets };
+    if (replicaSet.writes === 'none' || replicaSet.voters.some((number) => isWitness(number, replicaSet.epoch)))
+      continue;
+    gaps.push(replicaSet);
+    if (unheardIn(evidence, replicaSet).length === 0) return { gaps, replicaSets };
   }
   // A coordinator of an older release keeps no log, so anybody may have stood in.
-  const oldest = rows.at(-1);
-  return { gaps, rows: oldest?.isShort ? [...rows, { ...oldest, voters: members, writes: 'none' }] : rows };
+  const oldest = replicaSets.at(-1);
+  return {
+    gaps,
+    replicaSets: oldest?.isShort ? [...replicaSets, { ...oldest, voters: members, writes: 'none' }] : replicaSets,
+  };
 }
 
 /**
  * The rows that could acknowledge a write which the merged copies may lack: those since a copy was last sure.
  * `isStrict` asks for proof, and trusts neither a guess nor the time before the log.
  */
-function votingRows({ members, copies, rows, coming }: Evidence, isStrict: boolean): VotingRow[] {
+function votingSets({ members, copies, replicaSets, coming }: Evidence, isStrict: boolean): VotingSet[] {
   const trusted = [...copies.values()].filter(({ isGuess }) => !(isStrict && isGuess));
   const sureIn = Math.max(0, ...trusted.map((copy) => copy.sureIn));
   // A replica that has not noticed the hand-over stays sure, so no copy can vouch for the coming row.
   const found = coming === undefined ? [] : [coming];
-  let oldest: PastRow | undefined;
-  for (oldest of rows) {
+  let oldest: PastReplicaSet | undefined;
+  for (oldest of replicaSets) {
     if (oldest.writes === 'quorum' || (isStrict && oldest.writes === 'lone')) found.push(oldest);
     if (oldest.epoch <= sureIn) return found;
   }
@@ -181,31 +192,31 @@ function votingRows({ members, copies, rows, coming }: Evidence, isStrict: boole
 }
 
 /** The voters that have not brought their copy of the row's epoch. */
-function missingIn({ copies }: Evidence, { epoch, voters }: VotingRow, isStrict: boolean): number[] {
+function missingIn({ copies }: Evidence, { epoch, voters }: VotingSet, isStrict: boolean): number[] {
   return voters.filter((number) => {
     const copy = copies.get(number);
     return copy === undefined || (isStrict && copy.isGuess) || (copy.keptSince > epoch && copy.sureIn < epoch);
   });
 }
 
-function isOpen(evidence: Evidence, row: VotingRow, isStrict: boolean): boolean {
+function isOpen(evidence: Evidence, replicaSet: VotingSet, isStrict: boolean): boolean {
   const { epoch, self, coming, quorum } = evidence;
   // A leader has every write of its epoch, unless it has handed the slot over, or lost its arena since.
-  const hasLed = row.epoch === epoch && row !== coming;
+  const hasLed = replicaSet.epoch === epoch && replicaSet !== coming;
   if (hasLed && missingIn(evidence, { epoch, voters: [self] }, false).length === 0) return false;
-  return missingIn(evidence, row, isStrict).length >= quorum;
+  return missingIn(evidence, replicaSet, isStrict).length >= quorum;
 }
 
 /** The rows that may be open. Unless a copy was in sync, so is any row with a missing copy, for writes at `one`. */
-function findUnproven(evidence: Evidence): VotingRow[] {
+function findUnproven(evidence: Evidence): VotingSet[] {
   const wasAnyInSync = [...evidence.copies.values()].some(({ wasInSync }) => wasInSync);
-  return votingRows(evidence, true).filter((row) =>
-    wasAnyInSync ? isOpen(evidence, row, true) : missingIn(evidence, row, true).length > 0,
+  return votingSets(evidence, true).filter((replicaSet) =>
+    wasAnyInSync ? isOpen(evidence, replicaSet, true) : missingIn(evidence, replicaSet, true).length > 0,
   );
 }
 
 /** Whether this node lagged by more than its stand-in remembers, and no other complete copy has made up for that. */
-function isOutrun({ self, copies }: Evidence, open: readonly VotingRow[]): boolean {
+function isOutrun({ self, copies }: Evidence, open: readonly VotingSet[]): boolean {
   const own = copies.get(self) as Copy;
   const hasForgotten = (number: number): boolean => {
     const copy = copies.get(number);

@@ -12,7 +12,7 @@ import type { WorkerEnv } from './env.js';
 import { judge, type Verdict } from './failover.js';
 import type { Fetch, Fetches } from './fetches.js';
 import type { Layout } from './layout.js';
-import { type PastRow, PastRows } from './past-rows.js';
+import { type PastReplicaSet, PastReplicaSets } from './past-replica-sets.js';
 import type { PullResponse } from './peer-frames.js';
 import { addSlot, eitherBits, filterSlots, hasSlot, isNoSlot, noSlots, slotsOf } from './slot-bits.js';
 import type { Survey } from './survey.js';
@@ -55,7 +55,7 @@ export const slotOf = ({ slots }: Inquiry): number => slots[0] as number;
 
 export class Inquiries {
   all: readonly Inquiry[] = [];
-  readonly #pastRows = new PastRows();
+  readonly #pastReplicaSets = new PastReplicaSets();
   #layout: Layout | undefined;
 
   constructor(
@@ -164,26 +164,26 @@ export class Inquiries {
       quorum: layout.quorum,
       members: layout.view.members.map(({ number }) => number),
       copies,
-      rows: { [Symbol.iterator]: () => this.#rowsOf(inquiry, layout) },
+      replicaSets: { [Symbol.iterator]: () => this.#replicaSetsOf(inquiry, layout) },
       // Without the former epoch, this node may have restarted after it handed the slot over.
-      coming: { epoch: former?.epoch ?? epoch, voters: change.comingRow(slotOf(inquiry)) },
+      coming: { epoch: former?.epoch ?? epoch, voters: change.comingReplicaSet(slotOf(inquiry)) },
     });
   }
 
   /** The log lacks the former epoch if nobody was absent, or if the coordinator is of an older release. */
-  *#rowsOf(inquiry: Inquiry, layout: Layout): Generator<PastRow> {
+  *#replicaSetsOf(inquiry: Inquiry, layout: Layout): Generator<PastReplicaSet> {
     const { epoch, former } = inquiry;
     const slot = slotOf(inquiry);
-    yield* this.#pastRows.of(layout.view, slot, epoch);
+    yield* this.#pastReplicaSets.of(layout.view, slot, epoch);
     if (former === undefined || former.epoch >= (layout.view.absences?.since ?? layout.epoch)) return;
     const voters = former.votersIn(slot);
-    const isShort = former.baseRow(slot).some((number) => !voters.includes(number));
+    const isShort = former.baseReplicaSet(slot).some((number) => !voters.includes(number));
     yield { epoch: former.epoch, voters, isShort, writes: 'quorum' };
   }
 
   /** Slots with the same key have the same replica sets. */
   #keyOf({ view, installation }: Layout, former: Layout | undefined, slot: number): string {
-    return `${installation.rowOf[slot]} ${former?.installation.rowOf[slot]} ${this.#pastRows.keyOf(view, slot)}`;
+    return `${installation.replicaSetOf[slot]} ${former?.installation.replicaSetOf[slot]} ${this.#pastReplicaSets.keyOf(view, slot)}`;
   }
 
   /** The first part keeps its inquiry, and the others get copies of it. */

@@ -1,11 +1,17 @@
 /** An epoch as a worker's core sees it: which node leads each slot, and which others are in its row, in which role. */
-import { epochRows, ROW_MAX, RowMark, RowRole, roleOf, TABLE_RANKS } from '../../ring/index.js';
+import { epochReplicaSets, REPLICAS_MAX, ReplicaMark, ReplicaRole, roleOf, TABLE_RANKS } from '../../ring/index.js';
 import type { Installation, SlotBits } from '../../store/index.js';
 import type { TopologyView } from '../records.js';
-import { changesIn, installationOf, leadersIn } from '../rows.js';
-import { addSlotsByRow, eitherBits, noSlots } from './slot-bits.js';
+import { changesIn, installationOf, leadersIn } from '../replica-sets.js';
+import { addSlotsByReplicaSet, eitherBits, noSlots } from './slot-bits.js';
 
-export const ANY_ROLE = [RowRole.MEMBER, RowRole.STAND_IN, RowRole.RETURNING, RowRole.AWAY, RowRole.RECEIVER] as const;
+export const ANY_ROLE = [
+  ReplicaRole.MEMBER,
+  ReplicaRole.STAND_IN,
+  ReplicaRole.RETURNING,
+  ReplicaRole.AWAY,
+  ReplicaRole.RECEIVER,
+] as const;
 
 export class Layout {
   readonly slots: number;
@@ -26,12 +32,15 @@ export class Layout {
   readonly #slotsOf = new Map<number, SlotBits>();
 
   constructor(readonly view: TopologyView) {
-    const made = epochRows(view);
-    this.slots = made.rowOf.length;
+    const made = epochReplicaSets(view);
+    this.slots = made.replicaSetOf.length;
     this.#table = made.table;
     this.#leaders = leadersIn(made);
     this.installation = installationOf(view, false, made);
-    const { goalSlots, settling } = slotsByGoal(made.rowOf, view.next && changesIn(made, view.isCancelled === true));
+    const { goalSlots, settling } = slotsByGoal(
+      made.replicaSetOf,
+      view.next && changesIn(made, view.isCancelled === true),
+    );
     this.goalSlots = goalSlots;
     this.settling = settling;
     this.changing = [...goalSlots.values()].reduce(eitherBits, noSlots(this.slots));
@@ -52,7 +61,7 @@ export class Layout {
   }
 
   /** Slots in whose rows a node has one of these roles. Nobody changes the sets it returns. */
-  slotsOf(number: number, ...roles: readonly RowRole[]): SlotBits {
+  slotsOf(number: number, ...roles: readonly ReplicaRole[]): SlotBits {
     let question = number << ANY_ROLE.length;
     for (const role of roles) question |= 1 << role;
     const known = this.#slotsOf.get(question);
@@ -66,23 +75,26 @@ export class Layout {
 
   /** Slots of which a node should have a complete copy. */
   copiesOf(number: number): SlotBits {
-    const filled = this.view.isFilling === true ? [RowRole.STAND_IN] : [];
-    return this.slotsOf(number, RowRole.MEMBER, RowRole.RETURNING, RowRole.RECEIVER, ...filled);
+    const filled = this.view.isFilling === true ? [ReplicaRole.STAND_IN] : [];
+    return this.slotsOf(number, ReplicaRole.MEMBER, ReplicaRole.RETURNING, ReplicaRole.RECEIVER, ...filled);
   }
 
   /** Number of the node that leads a slot; 0 if none does. */
   leaderOf(slot: number): number {
-    return this.#leaders[this.installation.rowOf[slot] as number] as number;
+    return this.#leaders[this.installation.replicaSetOf[slot] as number] as number;
   }
 
   /** Numbers of the nodes in a slot's row that are not away, the leader first. */
   presentIn(slot: number): number[] {
-    return this.#inRow(slot, (entry) => roleOf(entry) !== RowRole.AWAY);
+    return this.#inReplicaSet(slot, (roleBits) => roleOf(roleBits) !== ReplicaRole.AWAY);
   }
 
   /** Numbers of the present nodes whose acknowledgements count until the slot is handed over or settled. */
   votersIn(slot: number): number[] {
-    return this.#inRow(slot, (entry) => roleOf(entry) !== RowRole.AWAY && roleOf(entry) !== RowRole.RECEIVER);
+    return this.#inReplicaSet(
+      slot,
+      (roleBits) => roleOf(roleBits) !== ReplicaRole.AWAY && roleOf(roleBits) !== ReplicaRole.RECEIVER,
+    );
   }
 
   /**
@@ -90,31 +102,34 @@ export class Layout {
    * changes there are none to ask, because every quorum is one of the old row too (docs/internals/replication.md, rule
    * 35).
    */
-  comingRow(slot: number): number[] {
+  comingReplicaSet(slot: number): number[] {
     if (this.view.nextRf !== undefined) return [];
-    return this.#inRow(slot, (entry) => (entry & RowMark.NEXT) !== 0 && roleOf(entry) !== RowRole.AWAY);
+    return this.#inReplicaSet(
+      slot,
+      (roleBits) => (roleBits & ReplicaMark.NEXT) !== 0 && roleOf(roleBits) !== ReplicaRole.AWAY,
+    );
   }
 
   /** Whether a slot is to be handed over from this node, or to it. */
   isPartner(slot: number, number: number): boolean {
-    const isMarked = (entry: number): boolean => (entry & (RowMark.GOAL | RowMark.FORMER)) !== 0;
-    return this.view.next !== undefined && this.#inRow(slot, isMarked).includes(number);
+    const isMarked = (roleBits: number): boolean => (roleBits & (ReplicaMark.GOAL | ReplicaMark.FORMER)) !== 0;
+    return this.view.next !== undefined && this.#inReplicaSet(slot, isMarked).includes(number);
   }
 
-  /** Numbers of the nodes in a slot's row whose entry, a RowRole with its RowMarks, is wanted. */
-  #inRow(slot: number, isWanted: (entry: number) => boolean): number[] {
-    const { rowOf, rows, roles } = this.installation;
-    const row = rowOf[slot] as number;
+  /** Numbers of the nodes in a slot's row whose entry, a ReplicaRole with its RowMarks, is wanted. */
+  #inReplicaSet(slot: number, isWanted: (roleBits: number) => boolean): number[] {
+    const { replicaSetOf, replicaSets, roles } = this.installation;
+    const setIndex = replicaSetOf[slot] as number;
     const found: number[] = [];
-    for (let at = row * ROW_MAX; at < (row + 1) * ROW_MAX && rows[at] !== 0; at++) {
-      if (isWanted(roles[at] as number)) found.push(rows[at] as number);
+    for (let at = setIndex * REPLICAS_MAX; at < (setIndex + 1) * REPLICAS_MAX && replicaSets[at] !== 0; at++) {
+      if (isWanted(roles[at] as number)) found.push(replicaSets[at] as number);
     }
     return found;
   }
 
   /** Numbers of the nodes in the base row, which hold the slot when nobody is away. */
-  baseRow(slot: number): readonly number[] {
-    const first = (this.installation.rowOf[slot] as number) * TABLE_RANKS;
+  baseReplicaSet(slot: number): readonly number[] {
+    const first = (this.installation.replicaSetOf[slot] as number) * TABLE_RANKS;
     return [...this.#table.subarray(first, first + this.view.rf)].filter((number) => number !== 0);
   }
 
@@ -123,43 +138,43 @@ export class Layout {
    * taken writes before `leader` did.
    */
   precedes(slot: number, peer: number, leader: number): boolean {
-    const base = this.baseRow(slot);
+    const base = this.baseReplicaSet(slot);
     const [peerAt, leaderAt] = [base.indexOf(peer), base.indexOf(leader)];
     return peerAt !== -1 && (leaderAt === -1 || peerAt < leaderAt);
   }
 }
 
 /** Sorts the slots that change into the sets of Layout. One pass, however many nodes there are. */
-function slotsByGoal(rowOf: Uint16Array, changes: ReturnType<typeof changesIn> | undefined) {
+function slotsByGoal(replicaSetOf: Uint16Array, changes: ReturnType<typeof changesIn> | undefined) {
   const goalSlots = new Map<number, SlotBits>();
-  const settling = noSlots(rowOf.length);
+  const settling = noSlots(replicaSetOf.length);
   if (changes === undefined) return { goalSlots, settling };
-  const setsOfRows = Array.from(changes.goals, (goal, row) => {
+  const bitsByReplicaSet = Array.from(changes.goals, (goal, setIndex) => {
     if (goal === 0) return [];
-    const slots = goalSlots.get(goal) ?? noSlots(rowOf.length);
+    const slots = goalSlots.get(goal) ?? noSlots(replicaSetOf.length);
     goalSlots.set(goal, slots);
-    return changes.settling[row] === 1 ? [slots, settling] : [slots];
+    return changes.settling[setIndex] === 1 ? [slots, settling] : [slots];
   });
-  addSlotsByRow(rowOf, setsOfRows);
+  addSlotsByReplicaSet(replicaSetOf, bitsByReplicaSet);
   return { goalSlots, settling };
 }
 
 /** The slots in whose rows a node has a role, by node number and role. One pass, however many nodes there are. */
-function slotsByRole({ rowOf, rows, roles }: Installation): ReadonlyMap<number, readonly SlotBits[]> {
+function slotsByRole({ replicaSetOf, replicaSets, roles }: Installation): ReadonlyMap<number, readonly SlotBits[]> {
   const byNumber = new Map<number, readonly SlotBits[]>();
-  const setsOfRows: SlotBits[][] = [];
-  for (let first = 0; first < rows.length; first += ROW_MAX) {
+  const bitsByReplicaSet: SlotBits[][] = [];
+  for (let first = 0; first < replicaSets.length; first += REPLICAS_MAX) {
     const sets: SlotBits[] = [];
-    for (let at = first; at < first + ROW_MAX && rows[at] !== 0; at++) {
-      let byRole = byNumber.get(rows[at] as number);
+    for (let at = first; at < first + REPLICAS_MAX && replicaSets[at] !== 0; at++) {
+      let byRole = byNumber.get(replicaSets[at] as number);
       if (byRole === undefined) {
-        byRole = ANY_ROLE.map(() => noSlots(rowOf.length));
-        byNumber.set(rows[at] as number, byRole);
+        byRole = ANY_ROLE.map(() => noSlots(replicaSetOf.length));
+        byNumber.set(replicaSets[at] as number, byRole);
       }
       sets.push(byRole[roleOf(roles[at] as number)] as SlotBits);
     }
-    setsOfRows.push(sets);
+    bitsByReplicaSet.push(sets);
   }
-  addSlotsByRow(rowOf, setsOfRows);
+  addSlotsByReplicaSet(replicaSetOf, bitsByReplicaSet);
   return byNumber;
 }

@@ -78,7 +78,8 @@ export class Recovery {
     const mayGoOn = (inquiry: Inquiry): boolean => {
       const slot = slotOf(inquiry);
       // A stand-in counts as asked, unless the verdict awaits it.
-      const isAsked = (number: number): boolean => inquiry.copies.has(number) || !layout.baseRow(slot).includes(number);
+      const isAsked = (number: number): boolean =>
+        inquiry.copies.has(number) || !layout.baseReplicaSet(slot).includes(number);
       if (layout.votersIn(slot).filter(isAsked).length < layout.quorum) return false;
       const { awaitedBefore, isQuorumAwaited } = this.#inquiries.verdictOf(inquiry);
       const isUnderWay = this.#awaitedBy(inquiry).some((number) => layout.isPresent(number));
@@ -164,7 +165,7 @@ export class Recovery {
 
   /** The nodes that have yet to send their items. */
   #unmerged(layout: Layout, inquiry: Inquiry): readonly number[] {
-    const holders = layout.baseRow(slotOf(inquiry)).filter((number) => !inquiry.copies.has(number));
+    const holders = layout.baseReplicaSet(slotOf(inquiry)).filter((number) => !inquiry.copies.has(number));
     return [...new Set([...holders, ...this.#awaitedBy(inquiry)])];
   }
 

@@ -46,12 +46,15 @@ export function slotsBelow(bits: SlotBits, end: number): SlotBits {
 }
 
 /**
- * Adds every slot to the sets that its row names. `rowOf` has the row of each slot. HOT when an epoch begins, and not
+ * Adds every slot to the sets that its row names. `replicaSetOf` has the row of each slot. HOT when an epoch begins, and not
  * compiled yet then: no call and no allocation for a slot.
  */
-export function addSlotsByRow(rowOf: Uint16Array, setsOfRows: readonly (readonly SlotBits[])[]): void {
-  for (let slot = 0; slot < rowOf.length; slot++) {
-    const sets = setsOfRows[rowOf[slot] as number] as readonly SlotBits[];
+export function addSlotsByReplicaSet(
+  replicaSetOf: Uint16Array,
+  bitsByReplicaSet: readonly (readonly SlotBits[])[],
+): void {
+  for (let slot = 0; slot < replicaSetOf.length; slot++) {
+    const sets = bitsByReplicaSet[replicaSetOf[slot] as number] as readonly SlotBits[];
     for (let at = 0; at < sets.length; at++) ((sets[at] as SlotBits)[slot >> 3] as number) |= 1 << (slot & 7);
   }
 }

@@ -7,7 +7,7 @@
  * All that it must know is in shared memory, so another worker can take its place at any time. A new steward waits for
  * two ticks before it begins, because the former one may not have noticed yet that it was replaced.
  */
-import { RowRole } from '../../ring/index.js';
+import { ReplicaRole } from '../../ring/index.js';
 import { SlotState } from '../../store/index.js';
 import type { TopologyView } from '../records.js';
 import { CatchUp } from './catch-up.js';
@@ -303,7 +303,7 @@ export class Steward {
 
 function lacksOnlyNewCopies({ layout, sets }: Survey, self: number): boolean {
   if (layout.view.next === undefined) return false;
-  const lacking = withoutBits(sets.lacking, layout.slotsOf(self, RowRole.RECEIVER));
+  const lacking = withoutBits(sets.lacking, layout.slotsOf(self, ReplicaRole.RECEIVER));
   return [lacking, sets.hidden, sets.inState(SlotState.TAKING_OVER)].every((slots) => isNoSlot(slots));
 }
 
@@ -314,7 +314,8 @@ function standingOf(
   heartbeats: Heartbeats,
 ): Pick<ClusterReport, 'syncedEpoch' | 'possibleLossSlots' | 'hiddenSlots' | 'awaitingSlots'> {
   // After a cancelled change nobody waits for the copies that this node was to get.
-  const received = layout.view.isCancelled === true ? layout.slotsOf(self, RowRole.RECEIVER) : noSlots(layout.slots);
+  const received =
+    layout.view.isCancelled === true ? layout.slotsOf(self, ReplicaRole.RECEIVER) : noSlots(layout.slots);
   const takenOver = sets.inState(SlotState.TAKING_OVER);
   // Hidden items may wait long for a member that is away. Returning members are restored meanwhile, so that they can
   // stand in (docs/internals/replication.md, rule 20).
@@ -324,7 +325,7 @@ function standingOf(
     : eitherBits(sets.lacking, sets.awaiting);
   // A bypassed member keeps its copies, so nobody waits for those of its stand-ins.
   const isBypassing = !layout.view.isFilling && layout.view.members.some(({ isBypassed }) => isBypassed);
-  const spare = isBypassing ? layout.slotsOf(self, RowRole.STAND_IN) : received;
+  const spare = isBypassing ? layout.slotsOf(self, ReplicaRole.STAND_IN) : received;
   const isSynced = isNoSlot(withoutBits(lacking, spare)) && isNoSlot(takenOver);
   return {
     syncedEpoch: isSynced ? layout.epoch : 0,

@@ -151,26 +151,27 @@ export class TakeOvers {
       return member !== undefined && mayBeAsked(member);
     };
     // A resting member without a link has stopped. The former leader gets a second try, for its last writes.
-    const leader = former?.votersIn(slot)[0] ?? (inquiry.sinceMs > 0 ? layout.baseRow(slot)[0] : undefined);
+    const leader = former?.votersIn(slot)[0] ?? (inquiry.sinceMs > 0 ? layout.baseReplicaSet(slot)[0] : undefined);
     const isLinked = (number: number): boolean =>
       number === leader ? this.peers.reachResting(number) : this.peers.linkTo(number) !== undefined;
     const canRespond = (number: number): boolean => isAskable(number) && (layout.isPresent(number) || isLinked(number));
-    const unheard = (...rows: (readonly number[])[]) => [...new Set(rows.flat())].filter((one) => !copies.has(one));
-    const [formerRow, present] = [former?.votersIn(slot) ?? [], layout.presentIn(slot)];
-    const lastRows = [...formerRow, ...(former?.comingRow(slot) ?? [])];
-    const neighbours = unheard(present, lastRows);
-    const recipients = former === undefined || layout.view.next !== undefined ? neighbours : unheard(lastRows);
+    const unheard = (...replicaSets: (readonly number[])[]) =>
+      [...new Set(replicaSets.flat())].filter((one) => !copies.has(one));
+    const [formerSet, present] = [former?.votersIn(slot) ?? [], layout.presentIn(slot)];
+    const lastSets = [...formerSet, ...(former?.comingReplicaSet(slot) ?? [])];
+    const neighbours = unheard(present, lastSets);
+    const recipients = former === undefined || layout.view.next !== undefined ? neighbours : unheard(lastSets);
     return {
       neighbours,
       // A bypassed member has led nothing, and the leaders of its writes are present.
       recipients: recipients.filter((number) => memberOf(number)?.isBypassed !== true),
       isPartnerUnheard: neighbours.some((number) => layout.isPartner(slot, number) && isAskable(number)),
-      isHolderAbsent: unheard(formerRow, layout.baseRow(slot)).some((one) => memberOf(one) && !canRespond(one)),
+      isHolderAbsent: unheard(formerSet, layout.baseReplicaSet(slot)).some((one) => memberOf(one) && !canRespond(one)),
       isFencing: this.env.onPartition !== 'serve',
       hasWaited: this.#watchedMs - beganMs >= TAKE_OVER_MS_MIN,
       canRespond,
       isOverdue: (number, isCovered) => {
-        const timeoutMs = isCovered && number !== formerRow[0] ? 0 : this.#timeoutMs(inquiry, number, isCovered);
+        const timeoutMs = isCovered && number !== formerSet[0] ? 0 : this.#timeoutMs(inquiry, number, isCovered);
         return this.#watchedMs - askedMs >= Math.max(TAKE_OVER_MS_MIN, timeoutMs);
       },
     };

@@ -5,7 +5,7 @@
  * handed over. So during a change each node is asked for the slots that it leads.
  */
 import { hasSlot, leadersIn, type TopologyView } from '../../cluster/index.js';
-import { type EpochRows, epochRows, ROW_MAX, RowMark } from '../../ring/index.js';
+import { type EpochReplicaSets, epochReplicaSets, REPLICAS_MAX, ReplicaMark } from '../../ring/index.js';
 import { askAll } from './figures.js';
 import type { NodeState } from './node-state.js';
 
@@ -35,12 +35,12 @@ export async function readSlots(node: NodeState): Promise<SlotMap> {
 
 /** `led` has the slots that each node leads, as bits. Silent nodes and those of older versions are missing. */
 function slotMapOf(topology: TopologyView, led: ReadonlyMap<string, Uint8Array>): SlotMap {
-  const made = epochRows(topology);
+  const made = epochReplicaSets(topology);
   const names = new Map(topology.members.map(({ number, name }) => [number, name]));
-  const plans = Array.from(leadersIn(made), (leader, row) => ({
+  const plans = Array.from(leadersIn(made), (leader, setIndex) => ({
     planned: names.get(leader) ?? null,
-    from: names.get(marked(made, row, RowMark.FORMER)),
-    to: names.get(marked(made, row, RowMark.GOAL)),
+    from: names.get(marked(made, setIndex, ReplicaMark.FORMER)),
+    to: names.get(marked(made, setIndex, ReplicaMark.GOAL)),
   }));
   const leaderOf = (slot: number, from: string, to: string): string | undefined => {
     const [source, target] = [led.get(from), led.get(to)];
@@ -48,8 +48,8 @@ function slotMapOf(topology: TopologyView, led: ReadonlyMap<string, Uint8Array>)
     return source && (hasSlot(source, slot) ? from : to);
   };
   const groups = new Map<string, SlotGroup>();
-  for (const [slot, row] of made.rowOf.entries()) {
-    const { planned = null, from, to } = plans[row] ?? {};
+  for (const [slot, setIndex] of made.replicaSetOf.entries()) {
+    const { planned = null, from, to } = plans[setIndex] ?? {};
     const move = from !== undefined && to !== undefined ? { from, to } : undefined;
     const leader = (move && leaderOf(slot, move.from, move.to)) ?? planned;
     const key = `${leader ?? ''} ${from ?? ''} ${to ?? ''}`;
@@ -63,7 +63,9 @@ function slotMapOf(topology: TopologyView, led: ReadonlyMap<string, Uint8Array>)
 }
 
 /** The number of the row's node that has this mark; 0 if none has. */
-function marked({ rows, roles }: EpochRows, row: number, mark: number): number {
-  const place = roles.subarray(row * ROW_MAX, (row + 1) * ROW_MAX).findIndex((entry) => (entry & mark) !== 0);
-  return place < 0 ? 0 : (rows[row * ROW_MAX + place] ?? 0);
+function marked({ replicaSets, roles }: EpochReplicaSets, setIndex: number, mark: number): number {
+  const place = roles
+    .subarray(setIndex * REPLICAS_MAX, (setIndex + 1) * REPLICAS_MAX)
+    .findIndex((roleBits) => (roleBits & mark) !== 0);
+  return place < 0 ? 0 : (replicaSets[setIndex * REPLICAS_MAX + place] ?? 0);
 }

@@ -6,7 +6,7 @@
  */
 
 import {
-  addSlotsByRow,
+  addSlotsByReplicaSet,
   bothBits,
   countSlots,
   eitherBits,
@@ -16,7 +16,7 @@ import {
   type TopologyView,
   withoutBits,
 } from '../../cluster/index.js';
-import { epochRows, ROW_MAX, RowMark, RowRole, roleOf } from '../../ring/index.js';
+import { epochReplicaSets, REPLICAS_MAX, ReplicaMark, ReplicaRole, roleOf } from '../../ring/index.js';
 import type { Holdings, ItemCounts } from '../../status/reports.js';
 import { type NativeStats, type NativeWorker, type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 
@@ -38,7 +38,7 @@ const GROUPS = 256;
 interface Places {
   readonly epoch: number;
   readonly standIn: SlotBits;
-  readonly rowOf: Uint16Array;
+  readonly replicaSetOf: Uint16Array;
   /** For each row the group of the member that this node would succeed as leader, or OTHER. */
   readonly backed: Uint8Array;
   /** Slots that this node led when the epoch began. */
@@ -107,36 +107,36 @@ export class Inventory {
 }
 
 function placesOf(topology: TopologyView, self: number): Places {
-  const { rowOf, rows, roles } = epochRows(topology);
+  const { replicaSetOf, replicaSets, roles } = epochReplicaSets(topology);
   const groups = new Map(topology.members.map(({ number }, index) => [number, FIRST_MEMBER + index]));
-  const [standIn, handed] = [noSlots(rowOf.length), noSlots(rowOf.length)];
-  const ofRows = Array.from({ length: rows.length / ROW_MAX }, (_, row) => {
-    const numbers = rows.subarray(row * ROW_MAX, (row + 1) * ROW_MAX);
-    const marks = roles.subarray(row * ROW_MAX, (row + 1) * ROW_MAX);
+  const [standIn, handed] = [noSlots(replicaSetOf.length), noSlots(replicaSetOf.length)];
+  const bySet = Array.from({ length: replicaSets.length / REPLICAS_MAX }, (_, setIndex) => {
+    const numbers = replicaSets.subarray(setIndex * REPLICAS_MAX, (setIndex + 1) * REPLICAS_MAX);
+    const marks = roles.subarray(setIndex * REPLICAS_MAX, (setIndex + 1) * REPLICAS_MAX);
     const place = numbers.indexOf(self);
-    const heir = marks.findIndex((mark, at) => at > 0 && (mark & (RowMark.GOAL | RowMark.FORMER)) !== 0);
+    const heir = marks.findIndex((mark, at) => at > 0 && (mark & (ReplicaMark.GOAL | ReplicaMark.FORMER)) !== 0);
     const leader = place === 1 ? numbers[0] : place === 0 ? numbers[heir] : undefined;
-    const isStandIn = place >= 0 && roleOf(marks[place] as number) === RowRole.STAND_IN;
+    const isStandIn = place >= 0 && roleOf(marks[place] as number) === ReplicaRole.STAND_IN;
     const sets = [...(isStandIn ? [standIn] : []), ...(place === 0 ? [handed] : [])];
     return { sets, group: groups.get(leader ?? 0) ?? OTHER };
   });
-  addSlotsByRow(
-    rowOf,
-    ofRows.map(({ sets }) => sets),
+  addSlotsByReplicaSet(
+    replicaSetOf,
+    bySet.map(({ sets }) => sets),
   );
-  return { epoch: topology.epoch, standIn, handed, rowOf, backed: Uint8Array.from(ofRows, ({ group }) => group) };
+  return { epoch: topology.epoch, standIn, handed, replicaSetOf, backed: Uint8Array.from(bySet, ({ group }) => group) };
 }
 
 /** HOT while slots move, and not compiled yet then: no call for a slot. */
-function groupsOf({ rowOf, backed, handed }: Places, sets: SlotSets): Uint8Array {
+function groupsOf({ replicaSetOf, backed, handed }: Places, sets: SlotSets): Uint8Array {
   const led = eitherBits(sets.led, sets.inState(SlotState.TAKING_OVER));
   // Once a slot is handed over, its former leader is next in line instead of the first replica.
   const passed = withoutBits(sets.flagged(SlotFlag.GOAL_HEARD), handed);
-  const groups = new Uint8Array(rowOf.length).fill(OTHER);
-  for (let slot = 0, slots = rowOf.length; slot < slots; slot++) {
+  const groups = new Uint8Array(replicaSetOf.length).fill(OTHER);
+  for (let slot = 0, slots = replicaSetOf.length; slot < slots; slot++) {
     const bit = 1 << (slot & 7);
     if (((led[slot >> 3] as number) & bit) !== 0) groups[slot] = LED;
-    else if (((passed[slot >> 3] as number) & bit) === 0) groups[slot] = backed[rowOf[slot] as number] as number;
+    else if (((passed[slot >> 3] as number) & bit) === 0) groups[slot] = backed[replicaSetOf[slot] as number] as number;
   }
   return groups;
 }

@@ -4,7 +4,7 @@
  * check reads the nodes' memories at the moment of the acknowledgement.
  */
 
-import { ROW_MAX, RowMark } from '../../../src/ring/index.js';
+import { REPLICAS_MAX, ReplicaMark } from '../../../src/ring/index.js';
 import type { NativeWorker } from '../../../src/store/index.js';
 import { GEOMETRY } from '../world/node.js';
 import type { World } from '../world/world.js';
@@ -32,9 +32,9 @@ export function checkCopies(world: World, write: Acknowledged): Complaint[] {
   const { rf, nextRf } = layout.view;
   const needed = write.level === 'all' ? Math.min(rf, nextRf ?? rf) : layout.quorum;
   const holders = new Set(world.nodes.filter((node) => node.isUp && holds(node.walk, write)).map(numberOf));
-  const count = (row: readonly number[]): number => row.filter((number) => holders.has(number)).length;
+  const count = (replicaSet: readonly number[]): number => replicaSet.filter((number) => holders.has(number)).length;
   // While the factor changes, released clients know only the old row (rule 35).
-  const coming = nextRf === undefined ? nextRow(world, write.slot) : [];
+  const coming = nextRf === undefined ? nextReplicaSet(world, write.slot) : [];
   const most = Math.max(count(layout.votersIn(write.slot)), count(coming));
   if (most >= needed) return [];
   return [
@@ -61,9 +61,9 @@ export function checkLeader(world: World, name: string, writes: readonly Acknowl
 export function checkFactor(world: World, writes: readonly Acknowledged[]): Complaint[] {
   const { layout, nodes } = world;
   return writes.flatMap((write) => {
-    const row = layout.votersIn(write.slot);
-    const { length } = nodes.filter((node) => row.includes(numberOf(node)) && holds(node.walk, write));
-    if (length >= Math.min(layout.quorum, row.length) || mayLack(world, write)) return [];
+    const replicaSet = layout.votersIn(write.slot);
+    const { length } = nodes.filter((node) => replicaSet.includes(numberOf(node)) && holds(node.walk, write));
+    if (length >= Math.min(layout.quorum, replicaSet.length) || mayLack(world, write)) return [];
     return `${write.key} ${write.version} is on ${length} nodes when the replication factor becomes ${layout.view.rf}`;
   });
 }
@@ -80,14 +80,14 @@ const epochOf = ({ version }: Acknowledged): number => Number.parseInt(version.s
 
 const numberOf = ({ member }: World['nodes'][number]): number => member.number;
 
-function nextRow({ layout }: World, slot: number): number[] {
-  const { rowOf, rows, roles } = layout.installation;
-  const from = (rowOf[slot] as number) * ROW_MAX;
-  const row: number[] = [];
-  for (let at = from; at < from + ROW_MAX && rows[at] !== 0; at++) {
-    if (((roles[at] as number) & RowMark.NEXT) !== 0) row.push(rows[at] as number);
+function nextReplicaSet({ layout }: World, slot: number): number[] {
+  const { replicaSetOf, replicaSets, roles } = layout.installation;
+  const from = (replicaSetOf[slot] as number) * REPLICAS_MAX;
+  const replicaSet: number[] = [];
+  for (let at = from; at < from + REPLICAS_MAX && replicaSets[at] !== 0; at++) {
+    if (((roles[at] as number) & ReplicaMark.NEXT) !== 0) replicaSet.push(replicaSets[at] as number);
   }
-  return row;
+  return replicaSet;
 }
 
 /** Whether the memory has the write, a newer version of the key, or a delete that is newer than the write. */

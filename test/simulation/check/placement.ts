@@ -4,7 +4,7 @@
  */
 
 import { hasSlot } from '../../../src/cluster/worker/slot-bits.js';
-import { RowRole } from '../../../src/ring/index.js';
+import { ReplicaRole } from '../../../src/ring/index.js';
 import { type NativeWorker, SlotState } from '../../../src/store/index.js';
 import { SLOTS } from '../world/node.js';
 import type { World } from '../world/world.js';
@@ -50,7 +50,7 @@ function digestOf(native: NativeWorker, slot: number, { floorEpoch, floorMs }: F
 
 function checkSlot({ layout, facts }: World, slot: number, held: readonly Copy[]): Complaint[] {
   const show = (list: readonly string[]): string => [...list].sort().join(', ');
-  const wanted = layout.view.members.filter(({ number }) => hasSlot(layout.slotsOf(number, RowRole.MEMBER), slot));
+  const wanted = layout.view.members.filter(({ number }) => hasSlot(layout.slotsOf(number, ReplicaRole.MEMBER), slot));
   const [wantedNames, heldNames] = [wanted.map(({ name }) => name), held.map(({ name }) => name)];
   if (show(wantedNames) !== show(heldNames)) {
     return [`slot ${slot} is held by ${show(heldNames)}, but should be held by ${show(wantedNames)}`];

@@ -7,7 +7,7 @@ import { SLOTS } from '../world/node.js';
 import type { Random } from '../world/random.js';
 
 const POOL_MS_MAX = 4;
-const SLOT_LOOKUPS = ['turn', 'leaderOf', 'copiesOf', 'rowOf', 'handOverOf', 'detourOf'] as const;
+const SLOT_LOOKUPS = ['turn', 'leaderOf', 'copiesOf', 'replicaSetOf', 'handOverOf', 'detourOf'] as const;
 
 /** Returns a function that undoes it. */
 export function replaceEnvironment(random: Random): () => void {

@@ -89,7 +89,7 @@ export function replaceMethod<T, Name extends keyof T>(
  */
 export function foldSlots(): (() => void)[] {
   type BySlot = (this: Routes, slot: number, ...rest: unknown[]) => unknown;
-  const names = ['leaderOf', 'turn', 'copiesOf', 'rowOf', 'detourOf'] as const;
+  const names = ['leaderOf', 'turn', 'copiesOf', 'replicaSetOf', 'detourOf'] as const;
   const folded = (real: BySlot): BySlot =>
     function (slot, ...rest) {
       return real.call(this, slot % SLOTS, ...rest);

@@ -88,7 +88,7 @@ class Restarts {
   /** The keys that are written after each step. Those of the last one never are. */
   readonly #batches: readonly (readonly KeyState[])[];
   /** The replica sets that could take writes since the cluster was last whole, without the nodes that lost them. */
-  readonly #rows = new Map<
+  readonly #replicaSets = new Map<
     string,
     { readonly slot: number; readonly untilMs: number; readonly holders: Set<SimNode> }
   >();
@@ -121,7 +121,7 @@ class Restarts {
   async play(): Promise<void> {
     const { world, order, random } = this;
     // An epoch may last for a millisecond only.
-    world.registry.watchAll((key) => key === 'topology' && this.#noteRows());
+    world.registry.watchAll((key) => key === 'topology' && this.#noteReplicaSets());
     for (const node of world.nodes) node.start();
     await world.schedule.runUntil(START_MS);
     const keys = this.#batches.flat();
@@ -129,7 +129,7 @@ class Restarts {
     const ends = await this.#callAll(keys, (henge, { key }) => henge.set(key, OLD, { ack: 'all' }));
     if (ends.some(({ outcome }) => outcome !== 'ok')) throw new Error('a write failed before the first step');
     for (const [at, step] of order.steps.entries()) {
-      this.#noteRows();
+      this.#noteReplicaSets();
       await this.#take(step);
       const next = order.steps[at + 1];
       if (next === undefined || world.nodes.every(({ isUp }) => !isUp)) continue;
@@ -190,7 +190,7 @@ class Restarts {
     await this.#wait(isHasty ? this.random.between(300, 900) : RETURN_MS_MAX, () => world.nodes.every(isServing));
     await this.#wait(REPLICATION_MS);
     if (!world.nodes.every((node) => node.isUp && node.isWhole() && stateOf(node) === 'in')) return;
-    this.#rows.clear();
+    this.#replicaSets.clear();
   }
 
   async #read(keys: readonly KeyState[], isWhole: boolean): Promise<Ended<string | undefined>[]> {
@@ -232,23 +232,23 @@ class Restarts {
       );
       await this.#callAll(fillers, (henge, key) => henge.set(key, FILLER, { ack }));
     }
-    this.#noteRows();
+    this.#noteReplicaSets();
     await this.#wait(REPLICATION_MS);
   }
 
-  #noteRows(): void {
+  #noteReplicaSets(): void {
     const { layout, nodes, schedule } = this.world;
     for (const slot of this.#slots) {
       const voters = layout.votersIn(slot);
       const holders = nodes.filter(({ isUp, member }) => isUp && voters.includes(member.number));
       if (holders.length === 0 || (this.#ack === 'quorum' && voters.length < layout.quorum)) continue;
       const name = `${slot} ${holders.map(({ identity }) => identity.incarnation)}`;
-      this.#rows.set(name, { slot, untilMs: schedule.nowMs, holders: new Set(holders) });
+      this.#replicaSets.set(name, { slot, untilMs: schedule.nowMs, holders: new Set(holders) });
     }
   }
 
   #noteDestroyed(node: SimNode): void {
-    for (const { slot, untilMs, holders } of this.#rows.values()) {
+    for (const { slot, untilMs, holders } of this.#replicaSets.values()) {
       holders.delete(node);
       if (holders.size === 0) this.#destroyedAtMs.set(slot, Math.max(untilMs, this.#destroyedAtMs.get(slot) ?? 0));
     }
@@ -273,7 +273,7 @@ class Restarts {
     const { schedule } = this.world;
     for (const endMs = schedule.nowMs + msMax; schedule.nowMs < endMs; ) {
       await schedule.runUntil(schedule.nowMs + LOOK_MS);
-      this.#noteRows();
+      this.#noteReplicaSets();
       if (isDone()) return true;
     }
     return false;

@@ -80,10 +80,12 @@ function cap({ world, random, plot, node }: Victim): () => void {
 
 /** How often an average write passes the node's link in this direction. */
 function shareOf({ layout }: World, { member }: SimNode, way: 'in' | 'out'): number {
-  const rows = Array.from({ length: layout.slots }, (_, slot) => layout.baseRow(slot));
-  const passes = (row: readonly number[]): number =>
-    way === 'in' ? Number(row.includes(member.number)) : Number(row[0] === member.number) * (row.length - 1);
-  return rows.reduce((sum, row) => sum + passes(row), 0) / rows.length;
+  const replicaSets = Array.from({ length: layout.slots }, (_, slot) => layout.baseReplicaSet(slot));
+  const passes = (replicaSet: readonly number[]): number =>
+    way === 'in'
+      ? Number(replicaSet.includes(member.number))
+      : Number(replicaSet[0] === member.number) * (replicaSet.length - 1);
+  return replicaSets.reduce((sum, replicaSet) => sum + passes(replicaSet), 0) / replicaSets.length;
 }
 
 /** A change can lower a node's need until it is no longer slow. Its cap follows, unless it has no work to measure. */

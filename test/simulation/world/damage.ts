@@ -60,7 +60,7 @@ export class Damage {
   }
 
   /** Notes who holds each slot. Call it before and after the epoch changes. */
-  noteRows(): void {
+  noteReplicaSets(): void {
     const { layout, schedule } = this.world;
     for (let slot = 0; slot < SLOTS; slot++) {
       const exposure: Exposure = this.#exposures.get(slot) ?? {
@@ -103,7 +103,7 @@ export class Damage {
 
   #destroy(number: number, mayLose: boolean): void {
     this.#isAnyDestroyed = true;
-    this.noteRows();
+    this.noteReplicaSets();
     for (const [slot, { holders, destroyed, quorum, sinceMs }] of this.#exposures) {
       if (!holders.has(number)) continue;
       destroyed.add(number);

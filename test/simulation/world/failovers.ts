@@ -63,7 +63,7 @@ function absencesOf(stretches: readonly Stretch[], slot: number): Span[] {
           isDown(number) || (state === 'away' && silent.includes(number)) || (state !== 'in' && away.includes(number)),
       )
       .map(({ number }) => number);
-    const copies = away.filter((number) => layout.baseRow(slot).includes(number) || awaited.includes(number));
+    const copies = away.filter((number) => layout.baseReplicaSet(slot).includes(number) || awaited.includes(number));
     const isMajority = copies.length >= layout.quorum;
     awaited = copies.filter((number) => isMajority || awaited.includes(number));
     return awaited.length > 0;

@@ -3,7 +3,7 @@
  * after all copies are restored. outages.ts goes beyond that.
  */
 import { hasSlot } from '../../../src/cluster/worker/slot-bits.js';
-import { RowRole } from '../../../src/ring/index.js';
+import { ReplicaRole } from '../../../src/ring/index.js';
 import { SlotState } from '../../../src/store/index.js';
 import type { SimNode } from './node.js';
 import type { World } from './world.js';
@@ -63,7 +63,7 @@ export class Losses {
   isAllInPlace(nodes: readonly SimNode[]): boolean {
     return nodes.every((node) => {
       if (!node.isUp || node.isStopping || node.livingWorkers === 0) return false;
-      const received = this.world.layout.slotsOf(node.member.number, RowRole.RECEIVER);
+      const received = this.world.layout.slotsOf(node.member.number, ReplicaRole.RECEIVER);
       return node.states().every((state, slot) => {
         if (state === SlotState.TAKING_OVER) return false;
         return state !== SlotState.JOINING || hasSlot(received, slot);

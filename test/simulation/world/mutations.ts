@@ -22,9 +22,9 @@ import {
 import {
   type PublishedTable,
   publishTable,
-  ROW_MAX,
-  RowMark,
-  RowRole,
+  REPLICAS_MAX,
+  ReplicaMark,
+  ReplicaRole,
   readTable,
   TABLE_RANKS,
 } from '../../../src/ring/index.js';
@@ -287,21 +287,25 @@ export function install(installation: Installation, { arena, self, mutations }: 
     for (let epoch = arena.epoch() + 1; epoch < installation.epoch; epoch++) arena.install({ ...installation, epoch });
   }
   if (mutations.has('countReceivers')) {
-    const roles = installation.roles.map((entry) => ((entry & ROLE) === RowRole.RECEIVER ? entry & ~ROLE : entry));
+    const roles = installation.roles.map((roleBits) =>
+      (roleBits & ROLE) === ReplicaRole.RECEIVER ? roleBits & ~ROLE : roleBits,
+    );
     return arena.install({ ...installation, roles });
   }
   if (mutations.has('givenUpKeeps')) return arena.install(asMember(installation, self));
   if (mutations.has('quorumStays')) return arena.install({ ...installation, settledRf: 0 });
   if (mutations.has('newCopyVotes')) {
-    const roles = installation.roles.map((entry) => (entry === RowRole.RECEIVER ? entry | RowMark.NEXT : entry));
+    const roles = installation.roles.map((roleBits) =>
+      roleBits === ReplicaRole.RECEIVER ? roleBits | ReplicaMark.NEXT : roleBits,
+    );
     return arena.install({ ...installation, roles });
   }
   if (!mutations.has('secondLeader')) return arena.install(installation);
-  const rows = installation.rows.slice();
-  for (let at = 0; at < rows.length; at += ROW_MAX) {
-    if (rows[at + 1] === self) rows.copyWithin(at + 1, at, at + 1).set([self], at);
+  const replicaSets = installation.replicaSets.slice();
+  for (let at = 0; at < replicaSets.length; at += REPLICAS_MAX) {
+    if (replicaSets[at + 1] === self) replicaSets.copyWithin(at + 1, at, at + 1).set([self], at);
   }
-  return arena.install({ ...installation, rows });
+  return arena.install({ ...installation, replicaSets });
 }
 
 /** Wraps the native worker that the core gets. */

@@ -40,9 +40,9 @@ export function outages(world: World, random: Random, { isolate, mendIn }: Means
     if (hasStruck) return [];
     hasStruck = true;
     const { layout, nodes } = world;
-    const row = layout.baseRow(random.below(SLOTS));
-    const copies = random.shuffled(nodes.filter(({ member }) => row.includes(member.number)));
-    const victims = copies.slice(0, count ?? random.pick([layout.quorum, row.length]));
+    const replicaSet = layout.baseReplicaSet(random.below(SLOTS));
+    const copies = random.shuffled(nodes.filter(({ member }) => replicaSet.includes(member.number)));
+    const victims = copies.slice(0, count ?? random.pick([layout.quorum, replicaSet.length]));
     world.note(`outage of ${victims.map(({ name }) => name)}`);
     const togetherMs = random.chance(0.5) ? random.between(...AWAY_MS) : undefined;
     for (const node of victims) mendIn(togetherMs ?? random.between(...AWAY_MS), blow(node, victims));

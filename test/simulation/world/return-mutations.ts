@@ -1,7 +1,7 @@
 /** Planted bugs that the stories of returns/ must catch. */
 import { factsOf } from '../../../src/daemon/worker/inspection/keys.js';
 import { Opcode, RequestFlag, type RequestFrame, readResponse, requestFrame } from '../../../src/protocol/index.js';
-import { ROW_MAX, RowRole } from '../../../src/ring/index.js';
+import { REPLICAS_MAX, ReplicaRole } from '../../../src/ring/index.js';
 import type { Installation, NativeWorker } from '../../../src/store/index.js';
 import { framesOf } from '../../support/frames.js';
 
@@ -11,18 +11,18 @@ const { LEVEL_MASK, IF_ABSENT, KEEP_TTL, LEASE } = RequestFlag;
 
 /** The arena learns that its node was given up from rows in which it is no member. These rows never tell it. */
 export function asMember(installation: Installation, self: number): Installation {
-  const [rows, roles] = [[...installation.rows], [...installation.roles]];
-  if (!rows.includes(self)) {
-    const at = rows.indexOf(0);
-    [rows[at], roles[at]] = [self, RowRole.AWAY];
+  const [replicaSets, roles] = [[...installation.replicaSets], [...installation.roles]];
+  if (!replicaSets.includes(self)) {
+    const at = replicaSets.indexOf(0);
+    [replicaSets[at], roles[at]] = [self, ReplicaRole.AWAY];
   }
   // No slot has the first row.
-  const rest: number[] = Array(ROW_MAX - 1).fill(0);
+  const rest: number[] = Array(REPLICAS_MAX - 1).fill(0);
   return {
     ...installation,
-    rowOf: installation.rowOf.map((row) => row + 1),
-    rows: Uint16Array.of(self, ...rest, ...rows),
-    roles: Uint8Array.of(RowRole.MEMBER, ...rest, ...roles),
+    replicaSetOf: installation.replicaSetOf.map((setIndex) => setIndex + 1),
+    replicaSets: Uint16Array.of(self, ...rest, ...replicaSets),
+    roles: Uint8Array.of(ReplicaRole.MEMBER, ...rest, ...roles),
   };
 }
 

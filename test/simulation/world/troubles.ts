@@ -28,7 +28,7 @@ interface Period extends Fates {
 }
 
 export const holdersIn = (layout: Layout, slot: number): number[] => [
-  ...layout.baseRow(slot),
+  ...layout.baseReplicaSet(slot),
   ...layout.presentIn(slot),
 ];
 

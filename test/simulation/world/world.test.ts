@@ -89,7 +89,7 @@ it.each([
   for (const node of world.nodes) node.start();
   await world.schedule.runUntil(700);
   const slots = Array.from({ length: world.layout.slots }, (_, slot) => slot);
-  const theirs = slots.filter((slot) => world.layout.baseRow(slot).every((number) => number <= 2));
+  const theirs = slots.filter((slot) => world.layout.baseReplicaSet(slot).every((number) => number <= 2));
   const withLoss = () => slots.filter((slot) => world.damage.lossesOf(slot).includes(700));
   for (const node of world.nodes.slice(0, 2)) node.crash(isDestroyed);
   expect(withLoss(), 'nothing is reported yet').toEqual([]);
@@ -138,7 +138,7 @@ it('two nodes that stop may cost writes at `one` where they are a majority', asy
   for (const node of world.nodes) node.start();
   await world.schedule.runUntil(700);
   const slots = Array.from({ length: world.layout.slots }, (_, slot) => slot);
-  const theirs = slots.filter((slot) => world.layout.baseRow(slot).every((number) => number <= 2));
+  const theirs = slots.filter((slot) => world.layout.baseReplicaSet(slot).every((number) => number <= 2));
   for (const node of world.nodes.slice(0, 2)) node.stop(false, () => {});
   await world.schedule.runUntil(20_000, () => world.nodes.filter(({ isUp }) => !isUp).length === 2);
   await world.schedule.runUntil(world.schedule.nowMs + 100);

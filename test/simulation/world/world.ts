@@ -375,10 +375,10 @@ export class World implements SimWorld {
       this.#givenUpAtMs = this.schedule.nowMs;
       this.damage.noteGivenUp(member.number);
     }
-    this.damage.noteRows();
+    this.damage.noteReplicaSets();
     this.#topology = topology;
     this.#viewed = undefined;
-    this.damage.noteRows();
+    this.damage.noteReplicaSets();
     this.troubles.look();
   }
 

@@ -3,7 +3,7 @@ import { CopyRead } from '../../../src/client/calls/copy-read.js';
 import { parsePushed, parseTopology, Routes } from '../../../src/client/routing/router.js';
 import type { TopologyView } from '../../../src/cluster/index.js';
 import { handedSlotsFrame, readHandedSlots, readResponse } from '../../../src/protocol/index.js';
-import { epochRows, NO_NODE, ROW_MAX, SLOTS, slotOf } from '../../../src/ring/index.js';
+import { epochReplicaSets, NO_NODE, REPLICAS_MAX, SLOTS, slotOf } from '../../../src/ring/index.js';
 import { withTables } from '../../support/tables.js';
 
 const NAMES = ['a', 'b', 'c', 'd', 'e'];
@@ -59,7 +59,7 @@ describe('routes', () => {
     const living = members.filter(({ name }) => name !== 'b');
     const dead = members.filter(({ name }) => name === 'b').map((member) => ({ ...member, isJoining: true }));
     const routes = new Routes(withTables({ ...rest, members: living, next: members, isCancelled: true }, SLOTS, dead));
-    for (const slot of slots) expect(routes.rowOf(slot)).not.toContain(NO_NODE);
+    for (const slot of slots) expect(routes.replicaSetOf(slot)).not.toContain(NO_NODE);
   });
 
   it('read neither from stand-ins nor from returning members', () => {
@@ -90,10 +90,11 @@ describe('routes during a change of members', () => {
     'have the rows that nodes compute, with %j',
     (world) => {
       const view = changing(world);
-      const [routes, { rowOf, rows }] = [new Routes(view), epochRows(view)];
-      const numbersOf = (row: number) => rows.subarray(row * ROW_MAX, (row + 1) * ROW_MAX).filter(Boolean);
-      const found = slots.map((slot) => routes.rowOf(slot).map((member) => member + 1));
-      expect(found.join(' ')).toBe(Array.from(rowOf, numbersOf).join(' '));
+      const [routes, { replicaSetOf, replicaSets }] = [new Routes(view), epochReplicaSets(view)];
+      const numbersOf = (setIndex: number) =>
+        replicaSets.subarray(setIndex * REPLICAS_MAX, (setIndex + 1) * REPLICAS_MAX).filter(Boolean);
+      const found = slots.map((slot) => routes.replicaSetOf(slot).map((member) => member + 1));
+      expect(found.join(' ')).toBe(Array.from(replicaSetOf, numbersOf).join(' '));
     },
   );
 
@@ -122,8 +123,8 @@ describe('a row with a stand-in and a bypassed member', () => {
     expect(routes.idle).toEqual(['c']);
     for (const slot of slots.slice(0, 200)) {
       const read = new CopyRead(routes.detourOf(slot, (member) => member !== routes.leaderOf(slot)) ?? []);
-      const asked = routes.rowOf(slot).map(() => read.next());
-      const quorums = subsetsOf(routes.rowOf(slot), Math.floor(rf / 2) + 1);
+      const asked = routes.replicaSetOf(slot).map(() => read.next());
+      const quorums = subsetsOf(routes.replicaSetOf(slot), Math.floor(rf / 2) + 1);
       expect(quorums.filter((quorum) => !quorum.some((member) => asked.includes(member)))).toEqual([]);
     }
   });

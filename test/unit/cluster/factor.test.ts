@@ -25,7 +25,7 @@ function end(copies: Copies, told?: number[]): void {
 
 /** Whether a quorum write succeeds while the leader reaches only the copies of these ranks. */
 function succeedsWith(copies: Copies, ranks: readonly number[]): boolean {
-  const [leader = 0, ...replicas] = copies.rowOf(KEY);
+  const [leader = 0, ...replicas] = copies.replicaSetOf(KEY);
   for (const [at, replica] of replicas.entries()) if (!ranks.includes(at + 1)) copies.cut(leader, replica);
   const status = copies.set(KEY, 'v', { level: QUORUM });
   copies.heal();
@@ -60,10 +60,13 @@ it.each([
   const copies = new Copies(NAMES, from, { workers: 1 });
   begin(copies, from - 1);
   copies.advance(1_000);
-  const row = copies.rowOf(KEY);
-  end(copies, row.slice(-1));
+  const replicaSet = copies.replicaSetOf(KEY);
+  end(copies, replicaSet.slice(-1));
   const parts = { extras: Buffer.alloc(8), key: Buffer.from(KEY), value: Buffer.from('v') };
-  const response = copies.ask(row[0] as number, requestFrame({ opcode: Opcode.SET, id: 2, flags: level, ...parts }));
+  const response = copies.ask(
+    replicaSet[0] as number,
+    requestFrame({ opcode: Opcode.SET, id: 2, flags: level, ...parts }),
+  );
   for (const number of copies.nodes.keys()) copies.tell(number);
   copies.advance(100);
   expect(response()?.status).toBe(Status.OK);
@@ -90,7 +93,7 @@ it("a take-over does not count a receiver's answer for the old row", () => {
   const copies = new Copies(NAMES, 3, { workers: 1 });
   begin(copies, 4);
   copies.advance(3_000);
-  const [leader = 0, heir = 0, third = 0] = copies.rowOf(KEY);
+  const [leader = 0, heir = 0, third = 0] = copies.replicaSetOf(KEY);
   copies.cut(heir, third);
   copies.kill(leader);
   copies.change({ [leader]: 'away' });

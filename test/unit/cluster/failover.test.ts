@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Copy, OUTRUN, readCopies } from '../../../src/cluster/worker/coverage.js';
 import { decide, type Evidence, judge, type Situation } from '../../../src/cluster/worker/failover.js';
-import type { PastRow } from '../../../src/cluster/worker/past-rows.js';
+import type { PastReplicaSet } from '../../../src/cluster/worker/past-replica-sets.js';
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5];
 const EMPTY: Copy = {
@@ -27,7 +27,7 @@ function verdictOn(history: number[][], copies: Record<number, Copy>, more: Part
     members: [A, B, C, D, E],
     coming: undefined,
     copies: new Map(Object.entries(copies).map(([number, copy]) => [Number(number), copy])),
-    rows: history
+    replicaSets: history
       .map((voters, at) => ({ epoch: at + 1, voters, isShort: at > 0, writes: 'quorum' as const }))
       .reverse(),
     ...more,
@@ -60,8 +60,8 @@ describe('when both of two copies are away', () => {
   });
 
   it('any member may have the writes if there is no log', () => {
-    const rows = [{ epoch: 2, voters: [A, B], isShort: true, writes: 'quorum' as const }];
-    expect(verdictOn(history, standIns, { rows })).toMatchObject({ awaited: [C, D, E], awaitedBefore: 2 });
+    const replicaSets = [{ epoch: 2, voters: [A, B], isShort: true, writes: 'quorum' as const }];
+    expect(verdictOn(history, standIns, { replicaSets })).toMatchObject({ awaited: [C, D, E], awaitedBefore: 2 });
   });
 });
 
@@ -114,9 +114,9 @@ const RESTARTED = { ...EMPTY, keptSince: 4, firstHeldIn: 3 };
 /** A, B and C stop in turn. A leads the slot in epoch 4. */
 function afterStops(
   copies: Record<number, Copy>,
-  { alone = 'none' as PastRow['writes'], members = [A, B, C], since = 1 } = {},
+  { alone = 'none' as PastReplicaSet['writes'], members = [A, B, C], since = 1 } = {},
 ) {
-  const rows: PastRow[] = [
+  const replicaSets: PastReplicaSet[] = [
     { epoch: 4, voters: [A, C], isShort: true, writes: 'quorum' },
     { epoch: 3, voters: [C], isShort: true, writes: alone },
     { epoch: 2, voters: [C, B], isShort: true, writes: 'quorum' },
@@ -130,7 +130,7 @@ function afterStops(
     quorum: 2,
     members,
     copies: merged,
-    rows: rows.filter(({ epoch }) => epoch >= since),
+    replicaSets: replicaSets.filter(({ epoch }) => epoch >= since),
   });
 }
 
@@ -194,12 +194,12 @@ describe('a slot is covered', () => {
   });
 
   it('by all other members if a node left the replica set before the log begins', () => {
-    const rows: PastRow[] = [
+    const replicaSets: PastReplicaSet[] = [
       { epoch: 7, voters: [C, B], isShort: true, writes: 'quorum' },
       { epoch: 6, voters: [A, C], isShort: false, writes: 'quorum' },
     ];
     const judged = (copies: Record<number, Copy>) =>
-      verdictOn([[C]], copies, { epoch: 7, rows, members: [A, B, C, D] });
+      verdictOn([[C]], copies, { epoch: 7, replicaSets, members: [A, B, C, D] });
     const copies = { [C]: { ...inSync(6), sureIn: 4 }, [B]: EMPTY };
     expect(judged(copies)).toMatchObject({ isCovered: false, useful: [A, D] });
     expect(judged({ ...copies, [D]: EMPTY })).toMatchObject({ isCovered: true });

@@ -29,7 +29,7 @@ test('a node whose JavaScript hangs is silent after a second and a half', () => 
 });
 
 test('a replica serves nearest reads for two seconds after its watermark, also right after a pause', () => {
-  const nearest = { at: copies.rowOf('key')[1] as number, level: 2 };
+  const nearest = { at: copies.replicaSetOf('key')[1] as number, level: 2 };
   copies.set('key', 'value');
   copies.advance(1_000);
   const { arena } = copies.node(nearest.at);

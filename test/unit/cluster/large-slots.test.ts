@@ -51,7 +51,7 @@ function setAstray(copies: Copies, key: string): void {
 }
 
 const replicaValue = (copies: Copies, key: string) =>
-  copies.get(key, { at: copies.rowOf(key)[1] as number, level: DEGRADED });
+  copies.get(key, { at: copies.replicaSetOf(key)[1] as number, level: DEGRADED });
 
 describe('the comparison of copies', () => {
   it('repairs nothing after a restart, when items have expired before and since', () => {
@@ -102,10 +102,10 @@ describe('the bytes that a rebalance has left', () => {
   it.each([
     ['moves', 2],
     ['stays', 1],
-  ])('are those that it then sends, if a large slot %s', (_, rowLength) => {
+  ])('are those that it then sends, if a large slot %s', (_, setSize) => {
     const probe = cluster('a', 1);
     probe.changeTo('a', 'b');
-    const tag = keys(100, 'tag').find((key) => probe.rowOf(key).length === rowLength);
+    const tag = keys(100, 'tag').find((key) => probe.replicaSetOf(key).length === setSize);
     const copies = cluster('a', 1);
     for (const key of [...keys(LARGE, `{${tag}}`), ...keys(500, 'plain')]) copies.set(key, 'v');
     copies.view = { ...copies.view, rebalance: { isPaused: true, counter: 1 } };

@@ -47,7 +47,7 @@ describe('a take-over', () => {
   it('serves quorums as soon as a late answer comes, without waiting for all items once more', () => {
     const copies = cluster(['a', 'b', 'c'], 3);
     const keys = Array.from({ length: 100 }, (_, index) => `key:${index}`);
-    const key = keys.find((each) => copies.rowOf(each).join() === '1,2,3') as string;
+    const key = keys.find((each) => copies.replicaSetOf(each).join() === '1,2,3') as string;
     const held = slowPulls(copies.node(3));
     copies.kill(1);
     copies.change({ 1: 'away' });
@@ -63,7 +63,7 @@ describe('a take-over', () => {
   it.each([4, 5])('serves quorums without waiting for a tick, with %d copies', (rf) => {
     const copies = cluster(['a', 'b', 'c', 'd', 'e'], rf);
     const keys = Array.from({ length: 100 }, (_, index) => `key:${index}`);
-    const key = keys.find((each) => copies.rowOf(each).join().startsWith('1,2')) as string;
+    const key = keys.find((each) => copies.replicaSetOf(each).join().startsWith('1,2')) as string;
     copies.kill(1);
     copies.change({ 1: 'away' }, { told: [5, 4, 3, 2] });
     expect(copies.set(key, 'v', { at: 2, level: 1 })).toBe(Status.OK);
@@ -108,7 +108,7 @@ describe('a take-over', () => {
   it('with nobody left to ask waits a second in all, however many epochs follow', () => {
     const copies = cluster(['a', 'b', 'c'], 3);
     const keys = Array.from({ length: 100 }, (_, index) => `key:${index}`);
-    const key = keys.find((each) => copies.rowOf(each).join() === '1,2,3') as string;
+    const key = keys.find((each) => copies.replicaSetOf(each).join() === '1,2,3') as string;
     copies.kill(1);
     copies.kill(3);
     for (let epochs = 0; epochs < 3; epochs++) {

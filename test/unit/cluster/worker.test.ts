@@ -115,7 +115,7 @@ describe('a node that is lost', () => {
   it('loses no quorum write that the next leader lacks and the third copy has', () => {
     const copies = cluster(['a', 'b', 'c'], 3);
     const key = keyLedBy(copies, 1);
-    const successor = copies.rowOf(key)[1] as number;
+    const successor = copies.replicaSetOf(key)[1] as number;
     // The write's quorum is the leader and the third copy, not the next leader.
     copies.cut(1, successor);
     copies.advance(100);
@@ -149,7 +149,7 @@ describe('a node that is lost', () => {
   it('is waited for if the only other copy of an acknowledged write left the row earlier', () => {
     const copies = cluster(['a', 'b', 'c', 'd'], 3, { onPartition: 'fence' });
     const key = keyLedBy(copies, 1);
-    const [, successor, third] = copies.rowOf(key) as [number, number, number];
+    const [, successor, third] = copies.replicaSetOf(key) as [number, number, number];
     const standIn = [2, 3, 4].find((number) => number !== successor && number !== third) as number;
     copies.kill(third);
     copies.change({ [third]: 'away' });

@@ -21,7 +21,7 @@ import {
   SLOTS,
   Status,
 } from '../../../src/protocol/index.js';
-import { ROW_MAX } from '../../../src/ring/index.js';
+import { REPLICAS_MAX } from '../../../src/ring/index.js';
 import { type Io, loadAddon } from '../../../src/store/index.js';
 import { skipWithout } from '../../support/io-uring.js';
 import { withTables } from '../../support/tables.js';
@@ -57,9 +57,13 @@ function serve({ clientsMax = 10, workers = 1, farewellMs = 5_000, onResponses =
     nodeName: 'a',
     nodeNumber: 1,
   });
-  const [rowOf, rows, roles] = [new Uint16Array(SLOTS), new Uint16Array(ROW_MAX), new Uint8Array(ROW_MAX)];
-  rows[0] = 1;
-  arena.install({ epoch: 1, rf: 1, rowOf, rows, roles, isFounding: true });
+  const [replicaSetOf, replicaSets, roles] = [
+    new Uint16Array(SLOTS),
+    new Uint16Array(REPLICAS_MAX),
+    new Uint8Array(REPLICAS_MAX),
+  ];
+  replicaSets[0] = 1;
+  arena.install({ epoch: 1, rf: 1, replicaSetOf, replicaSets, roles, isFounding: true });
   const boot = {
     self: { name: 'a', number: 1 },
     config: { maxValue: 64 * 1024 },

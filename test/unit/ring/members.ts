@@ -31,20 +31,20 @@ export const arbitraryMembers: fc.Arbitrary<RingMember[]> = fc.uniqueArray(
 );
 
 /** The names in a slot's row, its leader first. */
-export function rowOf({ rf, members, rows }: SlotTable, slot: number): string[] {
+export function replicaSetOf({ rf, members, rows }: SlotTable, slot: number): string[] {
   const row = rows.subarray(slot * rf, (slot + 1) * rf);
   return [...row].filter((member) => member !== NO_NODE).map((member) => members[member] ?? `no member ${member}`);
 }
 
 /** All rows of a table, by name. */
-export function rowsOf(table: SlotTable): string[][] {
-  return Array.from({ length: SLOTS }, (_, slot) => rowOf(table, slot));
+export function replicaSetsOf(table: SlotTable): string[][] {
+  return Array.from({ length: SLOTS }, (_, slot) => replicaSetOf(table, slot));
 }
 
 /** How many slots each member holds at one rank (0: as the leader). */
 export function loadsAt(table: SlotTable, rank: number): Map<string, number> {
   const loads = new Map(table.members.map((name) => [name, 0]));
-  for (const row of rowsOf(table)) {
+  for (const row of replicaSetsOf(table)) {
     const name = row[rank];
     if (name !== undefined) loads.set(name, (loads.get(name) ?? 0) + 1);
   }

@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Amount, buildSlotTable, planMovement, SLOTS } from '../../../src/ring/index.js';
-import { arbitraryMembers, equalMembers, rowsOf } from './members.js';
+import { arbitraryMembers, equalMembers, replicaSetsOf } from './members.js';
 
 const RUNS = { numRuns: 25 };
 
@@ -14,8 +14,8 @@ function joinRatio(count: number, rf: number, prefix: string): number {
   return planMovement(before, after).copiesMoved / ((SLOTS * rf) / (count + 1));
 }
 
-function slotsHolding(name: string, rows: readonly string[][]): Set<number> {
-  return new Set(rows.flatMap((row, slot) => (row.includes(name) ? [slot] : [])));
+function slotsHolding(name: string, replicaSets: readonly string[][]): Set<number> {
+  return new Set(replicaSets.flatMap((replicaSet, slot) => (replicaSet.includes(name) ? [slot] : [])));
 }
 
 function meanJoinRatio(count: number, rf: number): number {
@@ -28,10 +28,10 @@ describe('a movement plan', () => {
     fc.assert(
       fc.property(arbitraryMembers, arbitraryMembers, fc.integer({ min: 1, max: 3 }), (old, young, rf) => {
         const [from, to] = [buildSlotTable(old, rf), buildSlotTable(young, rf)];
-        const [rowsBefore, rowsAfter] = [rowsOf(from), rowsOf(to)];
+        const [setsBefore, setsAfter] = [replicaSetsOf(from), replicaSetsOf(to)];
         for (const { name, copiesGained, copiesLost, copiesBefore, copiesAfter } of planMovement(from, to).members) {
-          const before = slotsHolding(name, rowsBefore);
-          const after = slotsHolding(name, rowsAfter);
+          const before = slotsHolding(name, setsBefore);
+          const after = slotsHolding(name, setsAfter);
           expect([copiesBefore, copiesAfter]).toEqual([before.size, after.size]);
           expect(copiesGained).toBe([...after].filter((slot) => !before.has(slot)).length);
           expect(copiesLost).toBe([...before].filter((slot) => !after.has(slot)).length);

@@ -1,7 +1,7 @@
 /** The published slot table: what it takes from the full table, and which members it leaves out. */
 import { describe, expect, it } from 'vitest';
 import { buildSlotTable, publishTable, RF_MAX, readTable, SLOTS, TABLE_RANKS } from '../../../src/ring/index.js';
-import { equalMembers, rowOf } from './members.js';
+import { equalMembers, replicaSetOf } from './members.js';
 
 const SLOTS_FEW = 256;
 
@@ -22,7 +22,7 @@ describe('a published table', () => {
     expect(table.length).toBe(SLOTS * TABLE_RANKS);
     const numberOf = (name: string) => members.find((member) => member.name === name)?.number;
     rowsIn(table).forEach((row, slot) => {
-      if (slot % 97 === 0) expect(row).toEqual(rowOf(full, slot).map(numberOf));
+      if (slot % 97 === 0) expect(row).toEqual(replicaSetOf(full, slot).map(numberOf));
     });
   });
 

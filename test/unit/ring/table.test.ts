@@ -14,7 +14,7 @@ import {
   WEIGHT_MAX,
 } from '../../../src/ring/index.js';
 import { hashRingOf, pointsOf, sortMembers } from '../../../src/ring/points.js';
-import { arbitraryMembers, equalMembers, loadsAt, rowsOf } from './members.js';
+import { arbitraryMembers, equalMembers, loadsAt, replicaSetsOf } from './members.js';
 
 const RUNS = { numRuns: 25 };
 const arbitraryRf = fc.integer({ min: 1, max: 4 });
@@ -69,7 +69,7 @@ describe('a slot table', () => {
   it('has rows of distinct members, as many as there are up to RF', () => {
     fc.assert(
       fc.property(arbitraryMembers, arbitraryRf, (members, rf) => {
-        const rows = rowsOf(buildSlotTable(members, rf));
+        const rows = replicaSetsOf(buildSlotTable(members, rf));
         return rows.every((row) => row.length === Math.min(rf, members.length) && new Set(row).size === row.length);
       }),
       RUNS,
@@ -93,7 +93,7 @@ describe('a slot table', () => {
       fc.property(arbitraryMembers, arbitraryRf, (members, rf) => {
         const zoneCount = new Set(members.map(({ zone }) => zone)).size;
         const zonesWanted = Math.min(rf, zoneCount);
-        return rowsOf(buildSlotTable(members, rf)).every(
+        return replicaSetsOf(buildSlotTable(members, rf)).every(
           (row) => new Set(row.map((name) => zoneOf(members, name))).size === zonesWanted,
         );
       }),
@@ -135,7 +135,7 @@ describe('if no member reaches its bound', () => {
         const found = Array.from({ length: SLOTS }, (_, slot) => [
           firstAt.get(circle.ring[circle.find(slot * 2 ** 18)]?.value),
         ]);
-        expect(rowsOf(unbounded(members, 1))).toEqual(found);
+        expect(replicaSetsOf(unbounded(members, 1))).toEqual(found);
       }),
       { ...RUNS, examples: [[[{ name: '9', weight: 3 }, { name: '60.::-.55' }, { name: '-' }]]] },
     );
@@ -159,8 +159,8 @@ describe('if no member reaches its bound', () => {
     fc.assert(
       fc.property(arbitraryMembers, arbitraryRf, (members, rf) => {
         const [newcomer, ...others] = members;
-        const without = rowsOf(unbounded(others, rf));
-        return rowsOf(unbounded(members, rf)).every((row, slot) =>
+        const without = replicaSetsOf(unbounded(others, rf));
+        return replicaSetsOf(unbounded(members, rf)).every((row, slot) =>
           row.every((name) => name === newcomer?.name || without[slot]?.includes(name)),
         );
       }),
@@ -174,8 +174,8 @@ describe('if no member reaches its bound', () => {
         const [changed, ...others] = members;
         if (changed === undefined) return;
         const heavier = { ...changed, weight: (changed.weight ?? 1) * factor };
-        const before = rowsOf(unbounded(members, 1)).flat();
-        const after = rowsOf(unbounded([heavier, ...others], 1)).flat();
+        const before = replicaSetsOf(unbounded(members, 1)).flat();
+        const after = replicaSetsOf(unbounded([heavier, ...others], 1)).flat();
         const moved = before.flatMap((from, slot) => (from === after[slot] ? [] : [[from, after[slot]]]));
         const end = factor > 1 ? 1 : 0;
         expect(new Set(moved.map((ends) => ends[end]))).toEqual(new Set(moved.length > 0 ? [changed.name] : []));
@@ -232,6 +232,6 @@ describe('bounded loads', () => {
 
   it('and distinct zones are given up before distinct members', () => {
     const members = equalMembers(4, { zones: 2 });
-    for (const row of rowsOf(buildSlotTable(members, 4))) expect(new Set(row).size).toBe(4);
+    for (const row of replicaSetsOf(buildSlotTable(members, 4))) expect(new Set(row).size).toBe(4);
   });
 });

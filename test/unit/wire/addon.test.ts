@@ -6,7 +6,7 @@ import { connect, createServer } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { scratch } from '../../../rig/folders.js';
 import { helloExtras, Opcode, Role, readResponse, requestFrame, SLOTS, Status } from '../../../src/protocol/index.js';
-import { ROW_MAX } from '../../../src/ring/index.js';
+import { REPLICAS_MAX } from '../../../src/ring/index.js';
 import {
   type ArenaOptions,
   type Installation,
@@ -44,9 +44,13 @@ const opened: (NativeArena | NativeWorker)[] = [];
 
 /** An epoch in which node 1 is the only member. */
 function leading(epoch: number): Installation {
-  const [rowOf, rows, roles] = [new Uint16Array(SLOTS), new Uint16Array(ROW_MAX), new Uint8Array(ROW_MAX)];
-  rows[0] = OPTIONS.nodeNumber;
-  return { epoch, rf: 1, rowOf, rows, roles, isFounding: true };
+  const [replicaSetOf, replicaSets, roles] = [
+    new Uint16Array(SLOTS),
+    new Uint16Array(REPLICAS_MAX),
+    new Uint8Array(REPLICAS_MAX),
+  ];
+  replicaSets[0] = OPTIONS.nodeNumber;
+  return { epoch, rf: 1, replicaSetOf, replicaSets, roles, isFounding: true };
 }
 
 function openArena(options: ArenaOptions = OPTIONS): NativeArena {
@@ -143,8 +147,12 @@ describe('the addon', () => {
 
   it('refuses a wrong number of rows, and unknown roles', () => {
     const arena = openArena();
-    expect(() => arena.install({ ...leading(2), rows: new Uint16Array(3) })).toThrow(/rows has 15 entries, not 3/);
-    expect(() => arena.install({ ...leading(2), roles: new Uint8Array(ROW_MAX).fill(9) })).toThrow(/9 is not a role/);
+    expect(() => arena.install({ ...leading(2), replicaSets: new Uint16Array(3) })).toThrow(
+      /rows has 15 entries, not 3/,
+    );
+    expect(() => arena.install({ ...leading(2), roles: new Uint8Array(REPLICAS_MAX).fill(9) })).toThrow(
+      /9 is not a role/,
+    );
     expect(arena.epoch()).toBe(1);
   });
 

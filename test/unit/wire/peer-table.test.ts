@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { countSlots } from '../../../src/cluster/index.js';
 import { SLOTS } from '../../../src/protocol/index.js';
-import { ROW_MAX } from '../../../src/ring/index.js';
+import { REPLICAS_MAX } from '../../../src/ring/index.js';
 import { loadAddon } from '../../../src/store/index.js';
 
 const SELF = 1;
@@ -17,10 +17,17 @@ it('gives the entries of nodes that have left to nodes that join', () => {
   });
   /** This node leads all slots, and each has one of the replicas. */
   const install = (epoch: number, replicas: readonly number[]): void => {
-    const rows = new Uint16Array(replicas.length * ROW_MAX);
-    for (const [row, number] of replicas.entries()) rows.set([SELF, number], row * ROW_MAX);
-    const rowOf = Uint16Array.from({ length: SLOTS }, (_, slot) => slot % replicas.length);
-    worker.install({ epoch, rf: 2, rowOf, rows, roles: new Uint8Array(rows.length), isFounding: epoch === 1 });
+    const replicaSets = new Uint16Array(replicas.length * REPLICAS_MAX);
+    for (const [setIndex, number] of replicas.entries()) replicaSets.set([SELF, number], setIndex * REPLICAS_MAX);
+    const replicaSetOf = Uint16Array.from({ length: SLOTS }, (_, slot) => slot % replicas.length);
+    worker.install({
+      epoch,
+      rf: 2,
+      replicaSetOf,
+      replicaSets,
+      roles: new Uint8Array(replicaSets.length),
+      isFounding: epoch === 1,
+    });
   };
   const [staying, leaving, joining] = [numbers(2, 97), numbers(200, 30), numbers(300, 30)];
   install(1, [...staying, ...leaving]);

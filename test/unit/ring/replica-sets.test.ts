@@ -7,16 +7,16 @@ import { describe, expect, it } from 'vitest';
 import type { TopologyMember } from '../../../src/cluster/index.js';
 import {
   buildSlotTable,
-  epochRows,
+  epochReplicaSets,
   leaderFinder,
+  REPLICAS_MAX,
+  ReplicaMark,
+  ReplicaRole,
   type RingMember,
-  ROW_MAX,
-  RowMark,
-  RowRole,
   roleOf,
 } from '../../../src/ring/index.js';
 import { withTables } from '../../support/tables.js';
-import { equalMembers, rowOf } from './members.js';
+import { equalMembers, replicaSetOf } from './members.js';
 
 const SLOTS_FEW = 64;
 /** Each run makes its own tables and checks every slot. */
@@ -29,13 +29,13 @@ interface Situation {
   readonly isCancelled?: boolean;
 }
 
-interface Entry {
+interface Replica {
   readonly name: string;
-  readonly entry: number;
+  readonly roleBits: number;
 }
 
 /** The names and entries of every row. */
-function rowsOf(base: readonly RingMember[], rf: number, situation: Situation = {}): Entry[][] {
+function replicaSetsOf(base: readonly RingMember[], rf: number, situation: Situation = {}): Replica[][] {
   const { away = [], returning = [], next, isCancelled } = situation;
   const joining = (next ?? []).filter(({ name }) => !base.some((member) => member.name === name));
   const members = [...base, ...joining].map(({ name, zone = '', weight = 1 }, index): TopologyMember => {
@@ -48,26 +48,26 @@ function rowsOf(base: readonly RingMember[], rf: number, situation: Situation = 
     return { name, number, zone, weight };
   });
   const change = coming === undefined ? {} : { next: coming, isCancelled: isCancelled === true };
-  const made = epochRows(withTables({ epoch: 1, rf, members, ...change }, SLOTS_FEW));
+  const made = epochReplicaSets(withTables({ epoch: 1, rf, members, ...change }, SLOTS_FEW));
   const nameOf = (number: number) => members.find((member) => member.number === number)?.name as string;
   return Array.from({ length: SLOTS_FEW }, (_, slot) => {
-    const from = (made.rowOf[slot] as number) * ROW_MAX;
-    return [...made.rows.subarray(from, from + ROW_MAX)]
-      .map((number, rank) => ({ number, entry: made.roles[from + rank] as number }))
+    const from = (made.replicaSetOf[slot] as number) * REPLICAS_MAX;
+    return [...made.replicaSets.subarray(from, from + REPLICAS_MAX)]
+      .map((number, rank) => ({ number, roleBits: made.roles[from + rank] as number }))
       .filter(({ number }) => number !== 0)
-      .map(({ number, entry }) => ({ name: nameOf(number), entry }));
+      .map(({ number, roleBits }) => ({ name: nameOf(number), roleBits }));
   });
 }
 
-const namesIn = (row: readonly Entry[], ...roles: readonly RowRole[]): string[] =>
-  row.filter(({ entry }) => roles.includes(roleOf(entry))).map(({ name }) => name);
+const namesIn = (replicaSet: readonly Replica[], ...roles: readonly ReplicaRole[]): string[] =>
+  replicaSet.filter(({ roleBits }) => roles.includes(roleOf(roleBits))).map(({ name }) => name);
 
 describe('the rows of an epoch', () => {
   it('are the slot table when nobody is away', () => {
     const members = equalMembers(5);
     const table = buildSlotTable(members, 3, { slots: SLOTS_FEW });
-    rowsOf(members, 3).forEach((row, slot) => {
-      expect(row).toEqual(rowOf(table, slot).map((name) => ({ name, entry: RowRole.MEMBER })));
+    replicaSetsOf(members, 3).forEach((replicaSet, slot) => {
+      expect(replicaSet).toEqual(replicaSetOf(table, slot).map((name) => ({ name, roleBits: ReplicaRole.MEMBER })));
     });
   });
 
@@ -84,31 +84,32 @@ describe('the rows of an epoch', () => {
           const returning = members.filter((_, i) => ~awayMask & returningMask & (1 << i)).map(({ name }) => name);
           const walks = buildSlotTable(members, count, { slots: SLOTS_FEW });
           const expected = Array.from({ length: SLOTS_FEW }, (_, slot) => {
-            const walk = rowOf(walks, slot);
+            const walk = replicaSetOf(walks, slot);
             const copies = walk.slice(0, rf);
             const isHere = (name: string) => !away.includes(name) && !returning.includes(name);
             const here = copies.filter(isHere);
-            const as = (entry: number, names: readonly string[]): Entry[] => names.map((name) => ({ name, entry }));
+            const as = (roleBits: number, names: readonly string[]): Replica[] =>
+              names.map((name) => ({ name, roleBits }));
             return [
-              ...as(RowRole.MEMBER, here),
+              ...as(ReplicaRole.MEMBER, here),
               ...as(
-                RowRole.STAND_IN,
+                ReplicaRole.STAND_IN,
                 walk
                   .slice(rf)
                   .filter(isHere)
                   .slice(0, copies.length - here.length),
               ),
               ...as(
-                RowRole.RETURNING,
+                ReplicaRole.RETURNING,
                 copies.filter((name) => returning.includes(name)),
               ),
               ...as(
-                RowRole.AWAY,
+                ReplicaRole.AWAY,
                 copies.filter((name) => away.includes(name)),
               ),
             ];
           });
-          expect(rowsOf(members, rf, { away, returning })).toEqual(expected);
+          expect(replicaSetsOf(members, rf, { away, returning })).toEqual(expected);
         },
       ),
       { numRuns: RUNS },
@@ -151,20 +152,23 @@ describe('rows of a change', () => {
           const isIn = (mask: number) => (_: unknown, i: number) => ((mask >> i) & 1) === 1;
           const [going, coming] = [all.filter(isIn(goingMask)), all.filter(isIn(comingMask))];
           if (going.length === 0 || coming.length === 0) return;
-          const [before, after] = [rowsOf(going, rf), rowsOf(coming, rf)];
-          rowsOf(going, rf, { next: coming, isCancelled }).forEach((row, slot) => {
-            const names = row.map(({ name }) => name);
-            const [old, fresh] = [before, after].map((rows) => (rows[slot] ?? []).map(({ name }) => name));
+          const [before, after] = [replicaSetsOf(going, rf), replicaSetsOf(coming, rf)];
+          replicaSetsOf(going, rf, { next: coming, isCancelled }).forEach((replicaSet, slot) => {
+            const names = replicaSet.map(({ name }) => name);
+            const [old, fresh] = [before, after].map((replicaSets) =>
+              (replicaSets[slot] ?? []).map(({ name }) => name),
+            );
             expect(new Set(names).size).toBe(names.length);
             expect(names.slice(0, old?.length)).toEqual(old);
-            const marked = (mark: number) => row.filter(({ entry }) => (entry & mark) !== 0).map(({ name }) => name);
-            expect(new Set(marked(RowMark.NEXT))).toEqual(new Set(fresh));
-            expect(namesIn(row, RowRole.RECEIVER)).toEqual(fresh?.filter((name) => !old?.includes(name)));
-            expect(marked(RowMark.HOME)).toEqual(old?.slice(0, 1));
+            const marked = (mark: number) =>
+              replicaSet.filter(({ roleBits }) => (roleBits & mark) !== 0).map(({ name }) => name);
+            expect(new Set(marked(ReplicaMark.NEXT))).toEqual(new Set(fresh));
+            expect(namesIn(replicaSet, ReplicaRole.RECEIVER)).toEqual(fresh?.filter((name) => !old?.includes(name)));
+            expect(marked(ReplicaMark.HOME)).toEqual(old?.slice(0, 1));
             const stays = old?.[0] === fresh?.[0];
             const [former, goal] = isCancelled ? [fresh?.[0], old?.[0]] : [old?.[0], fresh?.[0]];
-            expect(marked(RowMark.FORMER)).toEqual(stays ? [] : [former]);
-            expect(marked(RowMark.GOAL)).toEqual(stays ? [] : [goal]);
+            expect(marked(ReplicaMark.FORMER)).toEqual(stays ? [] : [former]);
+            expect(marked(ReplicaMark.GOAL)).toEqual(stays ? [] : [goal]);
           });
         },
       ),
@@ -176,10 +180,10 @@ describe('rows of a change', () => {
     const members = equalMembers(5);
     const [away = ''] = members.map(({ name }) => name);
     const next = members.slice(0, 4);
-    for (const row of rowsOf(members, 2, { next, away: [away] })) {
-      for (const { name, entry } of row) {
-        if (name === away) expect(entry).toBe(RowRole.AWAY);
-        if (roleOf(entry) === RowRole.STAND_IN) expect(entry & RowMark.GOAL).toBe(0);
+    for (const replicaSet of replicaSetsOf(members, 2, { next, away: [away] })) {
+      for (const { name, roleBits } of replicaSet) {
+        if (name === away) expect(roleBits).toBe(ReplicaRole.AWAY);
+        if (roleOf(roleBits) === ReplicaRole.STAND_IN) expect(roleBits & ReplicaMark.GOAL).toBe(0);
       }
     }
   });

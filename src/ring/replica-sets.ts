@@ -32,7 +32,7 @@
 import { type PublishedTable, RF_MAX, readTable, TABLE_RANKS } from './published.js';
 
 /** What an entry of a row is; the numbers are those of the native store. */
-export const RowRole = {
+export const ReplicaRole = {
   /** Holds a copy by the table, and is present. */
   MEMBER: 0,
   /** Takes part until the member that it stands in for is in sync again; begins empty. */
@@ -44,10 +44,10 @@ export const RowRole = {
   /** Gets a copy by the new list of members; begins empty. */
   RECEIVER: 4,
 } as const;
-export type RowRole = (typeof RowRole)[keyof typeof RowRole];
+export type ReplicaRole = (typeof ReplicaRole)[keyof typeof ReplicaRole];
 
 /** Marks of an entry while the list of members changes; the numbers are those of the native store. */
-export const RowMark = {
+export const ReplicaMark = {
   /** Leads by the old list. */
   HOME: 0x10,
   /** Hands the slot over. */
@@ -60,13 +60,13 @@ export const RowMark = {
 
 const ROLE = 0x0f;
 
-export const roleOf = (entry: number): RowRole => (entry & ROLE) as RowRole;
+export const roleOf = (roleBits: number): ReplicaRole => (roleBits & ROLE) as ReplicaRole;
 
 /** Entries of a row, here and in the store: the copies, a stand-in for each, and as many receivers. */
-export const ROW_MAX = 3 * RF_MAX;
+export const REPLICAS_MAX = 3 * RF_MAX;
 
 /** The parts of a topology that decide its rows. */
-export interface RowsSource {
+export interface ReplicaSetSource {
   readonly rf: number;
   /** The replication factor after the change under way, if it differs. */
   readonly nextRf?: number;
@@ -80,111 +80,112 @@ export interface RowsSource {
 }
 
 /** The replication factor by which settled slots count acknowledgements. */
-export const settledRfOf = ({ rf, nextRf = rf }: Pick<RowsSource, 'rf' | 'nextRf'>): number =>
+export const settledRfOf = ({ rf, nextRf = rf }: Pick<ReplicaSetSource, 'rf' | 'nextRf'>): number =>
   rf % 2 === 0 ? rf : nextRf;
 
 /**
  * Most slots share their row with others: 30 members with two copies have 870 different rows, and each is worked out
  * once. That matters because every node does this when an epoch begins, while requests wait for its processors.
  */
-export interface EpochRows {
+export interface EpochReplicaSets {
   /** For each slot, which of the rows it has. */
-  readonly rowOf: Uint16Array;
-  /** ROW_MAX node numbers a row, the leader first, 0 where the row is shorter. */
-  readonly rows: Uint16Array;
-  /** RowRole and RowMark of each entry of `rows`. */
+  readonly replicaSetOf: Uint16Array;
+  /** REPLICAS_MAX node numbers a row, the leader first, 0 where the row is shorter. */
+  readonly replicaSets: Uint16Array;
+  /** ReplicaRole and ReplicaMark of each entry of `replicaSets`. */
   readonly roles: Uint8Array;
   /** The table behind the rows: TABLE_RANKS numbers a row. Only the first RF apply to all of its slots. */
   readonly table: Uint16Array;
 }
 
 /** @param slot the only slot whose row is wanted; all slots by default */
-export function epochRows(source: RowsSource, slot?: number): EpochRows {
+export function epochReplicaSets(source: ReplicaSetSource, slot?: number): EpochReplicaSets {
   const tables = tablesOf(source);
   const struck = struckRoles(source.members);
   const ranks = ranksOf(source, struck);
-  const { rowOf, examples } =
-    slot === undefined ? differentRows(tables, ranks) : { rowOf: Uint16Array.of(0), examples: [slot] };
+  const { replicaSetOf, examples } =
+    slot === undefined ? distinctSets(tables, ranks) : { replicaSetOf: Uint16Array.of(0), examples: [slot] };
   const [table = new Uint16Array(), next] = tables.map((one) => picked(one, examples));
-  const size = examples.length * ROW_MAX;
-  const made = { rowOf, rows: new Uint16Array(size), roles: new Uint8Array(size), table };
-  writeRows(made, source.rf, struck);
+  const size = examples.length * REPLICAS_MAX;
+  const made = { replicaSetOf, replicaSets: new Uint16Array(size), roles: new Uint8Array(size), table };
+  writeReplicaSets(made, source.rf, struck);
   const [voters, isCancelled] = [settledRfOf(source), source.isCancelled === true];
   if (next !== undefined)
-    addNextRows(made, next, { copies: Math.max(source.nextRf ?? 0, voters), voters, isCancelled, struck });
+    addNextSets(made, next, { copies: Math.max(source.nextRf ?? 0, voters), voters, isCancelled, struck });
   return made;
 }
 
 /** Returns a function that finds the row of one slot. It works out each different row once, when it is first needed. */
-export function rowFinder(source: RowsSource): (slot: number) => EpochRows {
+export function replicaSetFinder(source: ReplicaSetSource): (slot: number) => EpochReplicaSets {
   const tables = tablesOf(source);
   const ranks = ranksOf(source, struckRoles(source.members));
-  const known = new Map<string, EpochRows>();
-  const bySlot: (EpochRows | undefined)[] = new Array((tables[0] as Uint16Array).length / TABLE_RANKS);
-  const find = (slot: number): EpochRows => {
+  const known = new Map<string, EpochReplicaSets>();
+  const bySlot: (EpochReplicaSets | undefined)[] = new Array((tables[0] as Uint16Array).length / TABLE_RANKS);
+  const find = (slot: number): EpochReplicaSets => {
     let entries = '';
     for (const table of tables) {
       for (let rank = 0; rank < ranks; rank++)
         entries += String.fromCharCode(table[slot * TABLE_RANKS + rank] as number);
     }
-    const row = known.get(entries) ?? epochRows(source, slot);
-    known.set(entries, row);
-    bySlot[slot] = row;
-    return row;
+    const replicaSet = known.get(entries) ?? epochReplicaSets(source, slot);
+    known.set(entries, replicaSet);
+    bySlot[slot] = replicaSet;
+    return replicaSet;
   };
   return (slot) => bySlot[slot] ?? find(slot);
 }
 
-const tablesOf = ({ table, nextTable }: RowsSource): Uint16Array[] =>
+const tablesOf = ({ table, nextTable }: ReplicaSetSource): Uint16Array[] =>
   [table, ...(nextTable === undefined ? [] : [nextTable])].map(readTable);
 
 /** The ranks of a table that decide a row: the copies, and one more for each member that is struck out. */
-function ranksOf({ rf, nextRf = 0, members }: RowsSource, struck: Uint8Array): number {
+function ranksOf({ rf, nextRf = 0, members }: ReplicaSetSource, struck: Uint8Array): number {
   return Math.min(TABLE_RANKS, Math.max(rf, nextRf) + members.filter(({ number }) => struck[number] !== 0).length);
 }
 
 /** Each slot's row, and a slot of each row. Callers share it, and must not write to it. */
-interface DifferentRows {
-  readonly rowOf: Uint16Array;
+interface DistinctSets {
+  readonly replicaSetOf: Uint16Array;
   readonly examples: readonly number[];
 }
 
 /** By table and number of ranks. A table serves the epoch of a change, and the epochs before or after it. */
-const rowsOfTables = new WeakMap<Uint16Array, DifferentRows[]>();
+const setsOfTables = new WeakMap<Uint16Array, DistinctSets[]>();
 
 /** Slots whose first `ranks` entries agree in all tables share a row. */
-function differentRows(tables: readonly Uint16Array[], ranks: number): DifferentRows {
+function distinctSets(tables: readonly Uint16Array[], ranks: number): DistinctSets {
   return tables
     .map((table) => {
-      const known = rowsOfTables.get(table) ?? [];
-      rowsOfTables.set(table, known);
-      known[ranks] ??= rowsOfTable(table, ranks);
+      const known = setsOfTables.get(table) ?? [];
+      setsOfTables.set(table, known);
+      known[ranks] ??= setsOfTable(table, ranks);
       return known[ranks];
     })
-    .reduce((rows, { rowOf }) => splitRows(rows.rowOf, rowOf, 1));
+    .reduce((replicaSets, { replicaSetOf }) => splitSets(replicaSets.replicaSetOf, replicaSetOf, 1));
 }
 
-function rowsOfTable(table: Uint16Array, ranks: number): DifferentRows {
-  let rows: DifferentRows = { rowOf: new Uint16Array(table.length / TABLE_RANKS), examples: [0] };
-  for (let rank = 0; rank < ranks; rank++) rows = splitRows(rows.rowOf, table.subarray(rank), TABLE_RANKS);
-  return rows;
+function setsOfTable(table: Uint16Array, ranks: number): DistinctSets {
+  let replicaSets: DistinctSets = { replicaSetOf: new Uint16Array(table.length / TABLE_RANKS), examples: [0] };
+  for (let rank = 0; rank < ranks; rank++)
+    replicaSets = splitSets(replicaSets.replicaSetOf, table.subarray(rank), TABLE_RANKS);
+  return replicaSets;
 }
 
-/** Parts the slots of a row that differ in `column[slot * stride]`. HOT as writeRows(). */
-function splitRows(before: Uint16Array, column: Uint16Array, stride: number): DifferentRows {
-  const rowOf = new Uint16Array(before.length);
+/** Parts the slots of a row that differ in `column[slot * stride]`. HOT as writeReplicaSets(). */
+function splitSets(before: Uint16Array, column: Uint16Array, stride: number): DistinctSets {
+  const replicaSetOf = new Uint16Array(before.length);
   const known = new Map<number, number>();
   const examples: number[] = [];
-  for (let slot = 0, slots = rowOf.length; slot < slots; slot++) {
+  for (let slot = 0, slots = replicaSetOf.length; slot < slots; slot++) {
     const pair = ((before[slot] as number) << 16) | (column[slot * stride] as number);
-    let row = known.get(pair);
-    if (row === undefined) {
-      row = examples.push(slot) - 1;
-      known.set(pair, row);
+    let setIndex = known.get(pair);
+    if (setIndex === undefined) {
+      setIndex = examples.push(slot) - 1;
+      known.set(pair, setIndex);
     }
-    rowOf[slot] = row;
+    replicaSetOf[slot] = setIndex;
   }
-  return { rowOf, examples };
+  return { replicaSetOf, examples };
 }
 
 /** The table's entries for these slots, one behind the other. */
@@ -199,7 +200,7 @@ function picked(table: Uint16Array, slots: readonly number[]): Uint16Array {
  * Returns a function that finds the number of the node that leads a slot, by the old list while the list changes; 0 if
  * all members of the slot are away. That is the first node of the slot's row, but found sooner.
  */
-export function leaderFinder({ rf, table: published, members }: RowsSource): (slot: number) => number {
+export function leaderFinder({ rf, table: published, members }: ReplicaSetSource): (slot: number) => number {
   const table = readTable(published);
   const struck = struckRoles(members);
   return (slot) => {
@@ -209,16 +210,16 @@ export function leaderFinder({ rf, table: published, members }: RowsSource): (sl
     const row = table.subarray(slot * TABLE_RANKS, (slot + 1) * TABLE_RANKS);
     const first = row.find((number) => number !== 0 && struck[number] === 0);
     // If nobody is left to stand in, a returning member leads.
-    return first ?? row.subarray(0, rf).find((number) => number !== 0 && struck[number] !== RowRole.AWAY) ?? 0;
+    return first ?? row.subarray(0, rf).find((number) => number !== 0 && struck[number] !== ReplicaRole.AWAY) ?? 0;
   };
 }
 
 /** For each node number, AWAY or RETURNING if the member is struck out, and 0 otherwise. */
-function struckRoles(members: RowsSource['members']): Uint8Array {
+function struckRoles(members: ReplicaSetSource['members']): Uint8Array {
   const struck = new Uint8Array(1 + Math.max(0, ...members.map(({ number }) => number)));
   for (const { number, state } of members) {
-    if (state === 'away') struck[number] = RowRole.AWAY;
-    else if (state === 'returning') struck[number] = RowRole.RETURNING;
+    if (state === 'away') struck[number] = ReplicaRole.AWAY;
+    else if (state === 'returning') struck[number] = ReplicaRole.RETURNING;
   }
   return struck;
 }
@@ -227,30 +228,30 @@ function struckRoles(members: RowsSource['members']): Uint8Array {
  * Writes the rows of the present table. HOT when an epoch begins in a large cluster, and not compiled yet then: plain
  * loops over typed arrays, with no allocation and no call for a row.
  */
-function writeRows({ rows, roles, table }: EpochRows, rf: number, struck: Uint8Array): void {
-  for (let first = 0, from = 0; first < table.length; first += TABLE_RANKS, from += ROW_MAX) {
+function writeReplicaSets({ replicaSets, roles, table }: EpochReplicaSets, rf: number, struck: Uint8Array): void {
+  for (let first = 0, from = 0; first < table.length; first += TABLE_RANKS, from += REPLICAS_MAX) {
     let [end, at] = [from, first];
     for (; at < first + rf && table[at] !== 0; at++) {
-      if (struck[table[at] as number] === 0) rows[end++] = table[at] as number;
+      if (struck[table[at] as number] === 0) replicaSets[end++] = table[at] as number;
     }
     const copies = at - first;
     if (end - from === copies) continue;
     for (at = first + rf; at < first + TABLE_RANKS && table[at] !== 0 && end - from < copies; at++) {
       if (struck[table[at] as number] !== 0) continue;
-      rows[end] = table[at] as number;
-      roles[end++] = RowRole.STAND_IN;
+      replicaSets[end] = table[at] as number;
+      roles[end++] = ReplicaRole.STAND_IN;
     }
-    for (let role: number = RowRole.RETURNING; role <= RowRole.AWAY; role++) {
+    for (let role: number = ReplicaRole.RETURNING; role <= ReplicaRole.AWAY; role++) {
       for (at = first; at < first + copies; at++) {
         if (struck[table[at] as number] !== role) continue;
-        rows[end] = table[at] as number;
+        replicaSets[end] = table[at] as number;
         roles[end++] = role;
       }
     }
   }
 }
 
-interface NextRows {
+interface NextSets {
   /** Ranks of the next table that have a copy, and those that acknowledge writes once a slot has changed. */
   readonly copies: number;
   readonly voters: number;
@@ -260,33 +261,33 @@ interface NextRows {
 
 /**
  * Adds the members of the next table behind them. A member that is missing takes no part in the change, and gets
- * stand-ins only with the next epoch that has this table as its base. HOT as writeRows().
+ * stand-ins only with the next epoch that has this table as its base. HOT as writeReplicaSets().
  */
-function addNextRows(
-  { rows, roles }: EpochRows,
+function addNextSets(
+  { replicaSets, roles }: EpochReplicaSets,
   next: Uint16Array,
-  { copies, voters, isCancelled, struck }: NextRows,
+  { copies, voters, isCancelled, struck }: NextSets,
 ): void {
-  for (let first = 0, from = 0; first < next.length; first += TABLE_RANKS, from += ROW_MAX) {
+  for (let first = 0, from = 0; first < next.length; first += TABLE_RANKS, from += REPLICAS_MAX) {
     let goal = -1;
     for (let at = first; at < first + copies && next[at] !== 0; at++) {
       const number = next[at] as number;
       if (struck[number] !== 0) continue;
       let place = from;
-      while (rows[place] !== 0 && rows[place] !== number) place++;
-      if (rows[place] === 0) {
-        rows[place] = number;
-        roles[place] = RowRole.RECEIVER;
+      while (replicaSets[place] !== 0 && replicaSets[place] !== number) place++;
+      if (replicaSets[place] === 0) {
+        replicaSets[place] = number;
+        roles[place] = ReplicaRole.RECEIVER;
       }
-      if (at < first + voters) roles[place] = (roles[place] as number) | RowMark.NEXT;
+      if (at < first + voters) roles[place] = (roles[place] as number) | ReplicaMark.NEXT;
       if (goal < 0) goal = place;
     }
     const leader = roles[from] as number;
-    if (rows[from] === 0 || (leader & ROLE) === RowRole.AWAY) continue;
-    roles[from] = leader | RowMark.HOME;
+    if (replicaSets[from] === 0 || (leader & ROLE) === ReplicaRole.AWAY) continue;
+    roles[from] = leader | ReplicaMark.HOME;
     // A stand-in cannot be the goal: it leads by neither list until it is a member.
-    if (goal <= from || ((roles[goal] as number) & ROLE) === RowRole.STAND_IN) continue;
-    roles[from] = leader | RowMark.HOME | (isCancelled ? RowMark.GOAL : RowMark.FORMER);
-    roles[goal] = (roles[goal] as number) | (isCancelled ? RowMark.FORMER : RowMark.GOAL);
+    if (goal <= from || ((roles[goal] as number) & ROLE) === ReplicaRole.STAND_IN) continue;
+    roles[from] = leader | ReplicaMark.HOME | (isCancelled ? ReplicaMark.GOAL : ReplicaMark.FORMER);
+    roles[goal] = (roles[goal] as number) | (isCancelled ? ReplicaMark.FORMER : ReplicaMark.GOAL);
   }
 }

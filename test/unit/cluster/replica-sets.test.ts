@@ -12,7 +12,14 @@ import {
 } from '../../../src/cluster/index.js';
 import { ANY_ROLE, Layout } from '../../../src/cluster/worker/layout.js';
 import { hasSlot } from '../../../src/cluster/worker/slot-bits.js';
-import { type EpochRows, epochRows, ROW_MAX, RowMark, RowRole, roleOf } from '../../../src/ring/index.js';
+import {
+  type EpochReplicaSets,
+  epochReplicaSets,
+  REPLICAS_MAX,
+  ReplicaMark,
+  ReplicaRole,
+  roleOf,
+} from '../../../src/ring/index.js';
 import { withTables } from '../../support/tables.js';
 
 const SLOTS_FEW = 64;
@@ -54,35 +61,35 @@ function viewOf(all: readonly Part[], rf: number, change?: { readonly isCancelle
 }
 
 /** Node numbers and entries of every slot. */
-const entriesOf = ({ rowOf, rows, roles }: EpochRows): (readonly [number, number])[][] =>
-  [...rowOf].map((row) =>
-    [...rows.subarray(row * ROW_MAX, (row + 1) * ROW_MAX)].flatMap((number, rank) =>
-      number === 0 ? [] : [[number, roles[row * ROW_MAX + rank] as number] as const],
+const replicasOf = ({ replicaSetOf, replicaSets, roles }: EpochReplicaSets): (readonly [number, number])[][] =>
+  [...replicaSetOf].map((setIndex) =>
+    [...replicaSets.subarray(setIndex * REPLICAS_MAX, (setIndex + 1) * REPLICAS_MAX)].flatMap((number, rank) =>
+      number === 0 ? [] : [[number, roles[setIndex * REPLICAS_MAX + rank] as number] as const],
     ),
   );
 
 const leaderIn = ([first]: readonly (readonly [number, number])[]): number =>
-  first === undefined || roleOf(first[1]) === RowRole.AWAY ? 0 : first[0];
+  first === undefined || roleOf(first[1]) === ReplicaRole.AWAY ? 0 : first[0];
 
 describe('the rows of an epoch', () => {
   it('name the final leader of each changing slot, and count the slot once, for the node that gives it away', () => {
     fc.assert(
       fc.property(parts, fc.integer({ min: 1, max: 3 }), fc.boolean(), (all, rf, isCancelled) => {
         const view = viewOf(all, rf, { isCancelled });
-        const made = epochRows(view);
+        const made = epochReplicaSets(view);
         const { goals, settling } = changesIn(made, isCancelled);
         const counts = new Map<number, number>();
-        entriesOf(made).forEach((row, slot) => {
-          const marked = (mark: number) => row.find(([, entry]) => (entry & mark) !== 0)?.[0];
-          const leader = leaderIn(row);
-          const isOther = ([, entry]: readonly [number, number]) =>
-            (entry & RowMark.NEXT) === 0 || roleOf(entry) === RowRole.RECEIVER;
-          const settles = !isCancelled && leader !== 0 && row.some(isOther);
-          const goal = marked(RowMark.GOAL) ?? (settles ? leader : 0);
-          const rowNumber = made.rowOf[slot] as number;
-          expect(goals[rowNumber]).toBe(goal);
-          expect(settling[rowNumber] === 1).toBe(marked(RowMark.GOAL) === undefined && settles);
-          const giver = marked(RowMark.FORMER) ?? leader;
+        replicasOf(made).forEach((replicaSet, slot) => {
+          const marked = (mark: number) => replicaSet.find(([, roleBits]) => (roleBits & mark) !== 0)?.[0];
+          const leader = leaderIn(replicaSet);
+          const isOther = ([, roleBits]: readonly [number, number]) =>
+            (roleBits & ReplicaMark.NEXT) === 0 || roleOf(roleBits) === ReplicaRole.RECEIVER;
+          const settles = !isCancelled && leader !== 0 && replicaSet.some(isOther);
+          const goal = marked(ReplicaMark.GOAL) ?? (settles ? leader : 0);
+          const setIndex = made.replicaSetOf[slot] as number;
+          expect(goals[setIndex]).toBe(goal);
+          expect(settling[setIndex] === 1).toBe(marked(ReplicaMark.GOAL) === undefined && settles);
+          const giver = marked(ReplicaMark.FORMER) ?? leader;
           if (goal !== 0) counts.set(giver, (counts.get(giver) ?? 0) + 1);
         });
         expect(changingSlots(view)).toEqual(counts);
@@ -96,12 +103,14 @@ describe('the rows of an epoch', () => {
       fc.property(parts, fc.integer({ min: 1, max: 3 }), fc.boolean(), (all, rf, isChanging) => {
         const view = viewOf(all, rf, isChanging ? { isCancelled: false } : undefined);
         const layout = new Layout(view);
-        const entries = entriesOf(epochRows(view));
-        expect(entries.map((_, slot) => layout.leaderOf(slot))).toEqual(entries.map(leaderIn));
+        const replicas = replicasOf(epochReplicaSets(view));
+        expect(replicas.map((_, slot) => layout.leaderOf(slot))).toEqual(replicas.map(leaderIn));
         for (const { number } of view.members) {
-          expect(countLed(view, number)).toBe(entries.filter((row) => leaderIn(row) === number).length);
+          expect(countLed(view, number)).toBe(replicas.filter((replicaSet) => leaderIn(replicaSet) === number).length);
           for (const role of ANY_ROLE) {
-            const isIn = entries.map((row) => row.some(([one, entry]) => one === number && roleOf(entry) === role));
+            const isIn = replicas.map((replicaSet) =>
+              replicaSet.some(([one, roleBits]) => one === number && roleOf(roleBits) === role),
+            );
             const bits = layout.slotsOf(number, role);
             expect(isIn.map((_, slot) => hasSlot(bits, slot))).toEqual(isIn);
           }

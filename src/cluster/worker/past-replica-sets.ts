@@ -1,13 +1,13 @@
 /**
  * The replica sets of earlier epochs, worked out from the topology's log of absences (../absences.ts). The rule is that
- * of ring/rows.ts: absent members are struck out, and the next ones in the slot table stand in for them. Receivers are
+ * of ring/replica-sets.ts: absent members are struck out, and the next ones in the slot table stand in for them. Receivers are
  * left out, because the old replica set gets every write until a change ends.
  */
 import { buildSlotTable, readTable, STAND_INS, TABLE_RANKS } from '../../ring/index.js';
 import { type BaseMember, baseOf, type TopologyView } from '../records.js';
 
 /** A slot's replica set in one epoch. */
-export interface PastRow {
+export interface PastReplicaSet {
   readonly epoch: number;
   /** The nodes to which writes were sent. */
   readonly voters: readonly number[];
@@ -36,7 +36,7 @@ interface Ranking {
 /** Bounds the work for one slot. A full log has about half as many epochs. */
 const EPOCHS_MAX = 1_024;
 
-export class PastRows {
+export class PastReplicaSets {
   /** The newest first. */
   #epochs: readonly PastEpoch[] = [];
   /** The most members that were absent in one of them. */
@@ -47,9 +47,9 @@ export class PastRows {
   #built: { readonly members: string; readonly ranking: Ranking } | undefined;
 
   /** The slot's rows from epoch `newest` back to the beginning of the log. */
-  *of(view: TopologyView, slot: number, newest: number): Generator<PastRow> {
+  *of(view: TopologyView, slot: number, newest: number): Generator<PastReplicaSet> {
     const ranked = this.#rankedFor(view, slot);
-    for (const past of this.#epochs) if (past.epoch <= newest) yield rowIn(past, ranked, view.rf);
+    for (const past of this.#epochs) if (past.epoch <= newest) yield replicaSetIn(past, ranked, view.rf);
   }
 
   /** Slots with the same key have the same rows in every epoch of the log. */
@@ -104,7 +104,7 @@ function rank(base: readonly BaseMember[], slots: number): Ranking {
   return { numbers: table.rows.map((member) => numbers[member] ?? 0), ranks: base.length };
 }
 
-function rowIn({ epoch, absent, loneWriters }: PastEpoch, ranked: Uint16Array, rf: number): PastRow {
+function replicaSetIn({ epoch, absent, loneWriters }: PastEpoch, ranked: Uint16Array, rf: number): PastReplicaSet {
   const voters: number[] = [];
   let [copies, present, away, returning] = [0, 0, 0, 0];
   for (let at = 0; at < ranked.length && ranked[at] !== 0 && present < rf; at++) {

@@ -4,7 +4,7 @@ import { absencesAfter } from '../../../src/cluster/absences.js';
 import { type TopologyRecord, topologyView } from '../../../src/cluster/index.js';
 import { topologyAfter } from '../../../src/cluster/tables.js';
 import { Layout } from '../../../src/cluster/worker/layout.js';
-import { PastRows } from '../../../src/cluster/worker/past-rows.js';
+import { PastReplicaSets } from '../../../src/cluster/worker/past-replica-sets.js';
 import { smallTopology } from '../../support/tables.js';
 
 function nextTopology(before: TopologyRecord, states: readonly string[], rf: number, wasWhole = false): TopologyRecord {
@@ -36,7 +36,7 @@ describe('the log of absences', () => {
         for (const states of all)
           topologies.unshift(nextTopology(topologies[0] as TopologyRecord, ['away', ...states], rf));
         const layouts = topologies.map((topology) => new Layout(topologyView(topology, rf, new Map())));
-        const [{ view, slots }, past] = [layouts[0] as Layout, new PastRows()];
+        const [{ view, slots }, past] = [layouts[0] as Layout, new PastReplicaSets()];
         for (let slot = 0; slot < Math.min(slots, 16); slot++) {
           const found = Array.from(past.of(view, slot, view.epoch), ({ voters }) => voters.toSorted());
           expect(found).toEqual(layouts.map((layout) => layout.votersIn(slot).sort()));

@@ -1,11 +1,11 @@
 /** Turns a topology into the rows of its epoch, in the form that a node's store installs. */
 import {
-  type EpochRows,
-  epochRows,
+  type EpochReplicaSets,
+  epochReplicaSets,
   leaderFinder,
-  ROW_MAX,
-  RowMark,
-  RowRole,
+  REPLICAS_MAX,
+  ReplicaMark,
+  ReplicaRole,
   readTable,
   roleOf,
   settledRfOf,
@@ -15,16 +15,19 @@ import type { Installation } from '../store/index.js';
 import type { TopologyView } from './records.js';
 
 /** What a node's store installs. `isFounding`: there was no epoch before, so this memory may lead at once. */
-export function installationOf(view: TopologyView, isFounding = false, made = epochRows(view)): Installation {
-  const { rowOf, rows, roles } = made;
+export function installationOf(view: TopologyView, isFounding = false, made = epochReplicaSets(view)): Installation {
+  const { replicaSetOf, replicaSets, roles } = made;
   const { epoch, rf, nextRf } = view;
-  return { epoch, rf, ...(nextRf && { settledRf: settledRfOf(view) }), rowOf, rows, roles, isFounding };
+  return { epoch, rf, ...(nextRf && { settledRf: settledRfOf(view) }), replicaSetOf, replicaSets, roles, isFounding };
 }
 
 /** For each row the node that leads its slots, by the old list while the list of members changes; 0 if none does. */
-export function leadersIn({ rows, roles }: EpochRows): Uint16Array {
-  const leaderIn = (at: number): number => (roleOf(roles[at] as number) === RowRole.AWAY ? 0 : (rows[at] as number));
-  return Uint16Array.from({ length: rows.length / ROW_MAX }, (_, row) => leaderIn(row * ROW_MAX));
+export function leadersIn({ replicaSets, roles }: EpochReplicaSets): Uint16Array {
+  const leaderIn = (at: number): number =>
+    roleOf(roles[at] as number) === ReplicaRole.AWAY ? 0 : (replicaSets[at] as number);
+  return Uint16Array.from({ length: replicaSets.length / REPLICAS_MAX }, (_, setIndex) =>
+    leaderIn(setIndex * REPLICAS_MAX),
+  );
 }
 
 /** Number of slots that a node leads. While the list of members changes, the old list counts. */
@@ -39,9 +42,9 @@ export function countLed(view: TopologyView, number: number): number {
   return count;
 }
 
-function slotsPerRow({ rowOf, rows }: EpochRows): Uint16Array {
-  const counts = new Uint16Array(rows.length / ROW_MAX);
-  for (let slot = 0; slot < rowOf.length; slot++) (counts[rowOf[slot] as number] as number)++;
+function slotsPerReplicaSet({ replicaSetOf, replicaSets }: EpochReplicaSets): Uint16Array {
+  const counts = new Uint16Array(replicaSets.length / REPLICAS_MAX);
+  for (let slot = 0; slot < replicaSetOf.length; slot++) (counts[replicaSetOf[slot] as number] as number)++;
   return counts;
 }
 
@@ -51,21 +54,21 @@ function slotsPerRow({ rowOf, rows }: EpochRows): Uint16Array {
  * - `goals`: where slots get another leader or other copies, the node that leads them afterwards; 0 elsewhere.
  * - `settling`: 1 where slots keep their leader and change other copies. 0 if the change is cancelled: the copies stay.
  */
-export function changesIn(made: EpochRows, isCancelled: boolean) {
-  const { rows, roles } = made;
+export function changesIn(made: EpochReplicaSets, isCancelled: boolean) {
+  const { replicaSets, roles } = made;
   const leaders = leadersIn(made);
   const [goals, settling] = [new Uint16Array(leaders.length), new Uint8Array(leaders.length)];
-  for (let row = 0; row < leaders.length; row++) {
+  for (let setIndex = 0; setIndex < leaders.length; setIndex++) {
     let hasOthers = false;
-    for (let at = row * ROW_MAX; rows[at] !== 0 && at < (row + 1) * ROW_MAX; at++) {
-      const entry = roles[at] as number;
-      if ((entry & RowMark.GOAL) !== 0) goals[row] = rows[at] as number;
-      if ((entry & RowMark.NEXT) === 0 || roleOf(entry) === RowRole.RECEIVER) hasOthers = true;
+    for (let at = setIndex * REPLICAS_MAX; replicaSets[at] !== 0 && at < (setIndex + 1) * REPLICAS_MAX; at++) {
+      const roleBits = roles[at] as number;
+      if ((roleBits & ReplicaMark.GOAL) !== 0) goals[setIndex] = replicaSets[at] as number;
+      if ((roleBits & ReplicaMark.NEXT) === 0 || roleOf(roleBits) === ReplicaRole.RECEIVER) hasOthers = true;
     }
-    const leader = leaders[row] as number;
-    if (goals[row] !== 0 || !hasOthers || isCancelled || leader === 0) continue;
-    goals[row] = leader;
-    settling[row] = 1;
+    const leader = leaders[setIndex] as number;
+    if (goals[setIndex] !== 0 || !hasOthers || isCancelled || leader === 0) continue;
+    goals[setIndex] = leader;
+    settling[setIndex] = 1;
   }
   return { goals, settling };
 }
@@ -76,16 +79,16 @@ export function changesIn(made: EpochRows, isCancelled: boolean) {
  * has left by the same rule (worker/hand-over.ts).
  */
 export function changingSlots(view: TopologyView): ReadonlyMap<number, number> {
-  const made = epochRows(view);
-  const { rows, roles } = made;
+  const made = epochReplicaSets(view);
+  const { replicaSets, roles } = made;
   const { goals } = changesIn(made, view.isCancelled === true);
   const counts = new Map<number, number>();
-  for (const [row, slots] of slotsPerRow(made).entries()) {
-    if (goals[row] === 0) continue;
-    const from = row * ROW_MAX;
+  for (const [setIndex, slots] of slotsPerReplicaSet(made).entries()) {
+    if (goals[setIndex] === 0) continue;
+    const from = setIndex * REPLICAS_MAX;
     let at = from;
-    while (at < from + ROW_MAX && ((roles[at] as number) & RowMark.FORMER) === 0) at++;
-    const number = rows[at < from + ROW_MAX ? at : from] as number;
+    while (at < from + REPLICAS_MAX && ((roles[at] as number) & ReplicaMark.FORMER) === 0) at++;
+    const number = replicaSets[at < from + REPLICAS_MAX ? at : from] as number;
     counts.set(number, (counts.get(number) ?? 0) + slots);
   }
   return counts;
