@@ -20,9 +20,9 @@ const RF = 3;
 const VICTIMS = ['b', 'e'] as const;
 const GRACE_MS = 3_000;
 /** Time from the kill until the new epoch is published and all slots are taken over. */
-const TAKEN_OVER_MS = LEASE_MS + 4_000;
+const FAILED_OVER_MS = LEASE_MS + 4_000;
 /** The cluster waits this long for nodes that may have the only copy of a write, and reports their slots meanwhile. */
-const REJOIN_MS = TAKEN_OVER_MS + 3_000;
+const REJOIN_MS = FAILED_OVER_MS + 3_000;
 /** Low, because five daemons and the load share the machine. */
 const RATE_PER_SECOND = 10_000;
 
@@ -39,7 +39,7 @@ export async function twoOfFiveFigures(context: Context): Promise<Measurement[]>
 
   const killedAtMs = performance.now();
   await Promise.all(VICTIMS.map((victim) => cluster.node(victim).kill()));
-  await sleep(TAKEN_OVER_MS);
+  await sleep(FAILED_OVER_MS);
   const reported = await total(client, survivors, 'possibleLossSlots');
   const restoredMs = (await wholeAgain(client, survivors, RF)) - killedAtMs;
   const phase = await load.mark();

@@ -147,7 +147,7 @@ std::vector<Method> slotMethods() {
       {"failCatchUp", locked<copies<&Copies::catchUp, &CatchUp::fail>>},
       {"forgottenSince", locked<copies<&Copies::catchUp, &CatchUp::forgottenSince>>},
       {"declareSynced", locked<copies<&Copies::catchUp, &CatchUp::declareSynced>>},
-      {"finishTakeOver", locked<copies<&Copies::slots, &SlotStates::finishTakeOver>>},
+      {"finishFailover", locked<copies<&Copies::slots, &SlotStates::finishTakeOver>>},
       {"seal", locked<copies<&Copies::handOver, &HandOver::seal>>},
       {"sealLagging", locked<copies<&Copies::handOver, &HandOver::sealLagging>>},
       {"unseal", locked<copies<&Copies::handOver, &HandOver::unseal>>},

@@ -323,8 +323,8 @@ export interface NativeWorker
   forgottenSince(ms: number): SlotBits;
   /** Declares a peer in sync where this node leads and the peer misses nothing. Returns these slots. */
   declareSynced(nodeNumber: number, slots: SlotBits): SlotBits;
-  /** TAKING_OVER becomes PRIMARY with these flags, in the slots that are still in `epoch`. */
-  finishTakeOver(epoch: number, slots: SlotBits, flags: number): void;
+  /** FAILING_OVER becomes PRIMARY with these flags, in the slots that are still in `epoch`. */
+  finishFailover(epoch: number, slots: SlotBits, flags: number): void;
   /** 16 bytes for each slot, and then 4 for each: which epochs this copy covers (cluster/worker/coverage.ts). */
   coverage(slots: SlotBits): Buffer;
   /** Hides the items of epochs before `staleBefore` from clients, in slots with a possible loss; 0 shows all. */

@@ -5,7 +5,7 @@
 import type { EpochReplicaSets } from '../ring/index.js';
 
 /** The state of a slot on this node. */
-export const SlotState = { NONE: 0, PRIMARY: 1, REPLICA: 2, JOINING: 3, TAKING_OVER: 4 } as const;
+export const SlotState = { NONE: 0, PRIMARY: 1, REPLICA: 2, JOINING: 3, FAILING_OVER: 4 } as const;
 export type SlotState = (typeof SlotState)[keyof typeof SlotState];
 
 /** Bits beside a slot's state. Some of them mean one thing on the slot's leader, and another thing elsewhere. */

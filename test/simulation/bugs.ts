@@ -93,7 +93,7 @@ const FIRST_SEED: Partial<Record<Mutation, number>> = {
   refuseMoved: 8,
   replicasKeepStale: 7,
   sealShort: 5,
-  skipTakeOver: 116,
+  skipFailover: 116,
   standInSendsNothing: 2,
   unsettled: 53,
   watchEndUntold: 7,

@@ -115,7 +115,7 @@ export class Census implements Disposable {
       // Stand-ins for a member that is away get its copies only after the grace period.
       const isReady = (node: SimNode): boolean =>
         node.arena.epoch() === epoch &&
-        (present.size < members.length ? !node.states().includes(SlotState.TAKING_OVER) : node.isWhole());
+        (present.size < members.length ? !node.states().includes(SlotState.FAILING_OVER) : node.isWhole());
       return next === undefined && world.nodes.filter(({ name }) => present.has(name)).every(isReady);
     };
     for (let waitedMs = 0; waitedMs < SETTLE_MS_MAX; waitedMs += LOOK_MS) {

@@ -9,7 +9,7 @@ export interface Timing {
 /** A worker is never busy for longer than some milliseconds, but its machine may be. */
 export const PROBE_MS_MIN = 500;
 const SEAL_MS_MIN = 15;
-export const TAKE_OVER_MS_MIN = 1_000;
+export const FAILOVER_WAIT_MS_MIN = 1_000;
 
 const between = (min: number, ms: number, max: number): number => Math.ceil(Math.max(min, Math.min(ms, max)));
 
@@ -36,5 +36,5 @@ export function sealMs(links: readonly Timing[], leaseMs: number): number {
 }
 
 /** For a peer's items: it must learn of the epoch, be asked, send them, and hear that they arrived. */
-export const takeOverMs = (link: Timing | undefined, leaseMs: number): number =>
-  between(TAKE_OVER_MS_MIN, TAKE_OVER_MS_MIN + 4 * (link?.rtoMs ?? 0), leaseMs);
+export const failoverWaitMs = (link: Timing | undefined, leaseMs: number): number =>
+  between(FAILOVER_WAIT_MS_MIN, FAILOVER_WAIT_MS_MIN + 4 * (link?.rtoMs ?? 0), leaseMs);

@@ -105,7 +105,7 @@ export function judge(evidence: Evidence): Verdict {
   const { self, epoch, quorum, copies } = evidence;
   const own = copies.get(self) as Copy;
   const best = [...copies.values()].reduce((one, other) => (other.completeIn > one.completeIn ? other : one), own);
-  const { gaps, replicaSets } = findGaps(evidence, best);
+  const { uncovered, replicaSets } = findUncovered(evidence, best);
   const open =
     quorum === 1 ? [] : votingSets(evidence, false).filter((replicaSet) => isOpen(evidence, replicaSet, false));
   const unproven = findUnproven(evidence);
@@ -117,8 +117,8 @@ export function judge(evidence: Evidence): Verdict {
   const floorEpoch = best === own ? 0 : Math.min(best.floorEpoch, best.completeIn);
   const belowFloor = [...copies.values()].some((copy) => isOlderThan(copy, floorEpoch)) ? floorEpoch : 0;
   const hasLagged = isOutrun(evidence, open);
-  const gapEpoch = hasLagged ? epoch : gaps[0]?.epoch;
-  const lacksWrites = gapEpoch !== undefined || open.length > 0;
+  const uncoveredEpoch = hasLagged ? epoch : uncovered[0]?.epoch;
+  const lacksWrites = uncoveredEpoch !== undefined || open.length > 0;
   return {
     isCovered: !lacksWrites && unproven.length === 0,
     useful: unheardOf([...replicaSets, ...open, ...unproven]),
@@ -133,9 +133,10 @@ export function judge(evidence: Evidence): Verdict {
         .map((replicaSet) => replicaSet.epoch + 1),
     ),
     lacksWrites,
-    missing: [...gaps, ...open].flatMap((replicaSet) => missingIn(evidence, replicaSet, false)),
-    staleBefore: gapEpoch ?? belowFloor,
-    isFinal: gapEpoch === undefined || unheardOf(hasLagged ? [...replicaSets, ...open] : replicaSets).length === 0,
+    missing: [...uncovered, ...open].flatMap((replicaSet) => missingIn(evidence, replicaSet, false)),
+    staleBefore: uncoveredEpoch ?? belowFloor,
+    isFinal:
+      uncoveredEpoch === undefined || unheardOf(hasLagged ? [...replicaSets, ...open] : replicaSets).length === 0,
     floorEpoch,
   };
 }
@@ -144,26 +145,26 @@ const unheardIn = ({ copies, members }: Evidence, { voters }: VotingSet): number
   voters.filter((number) => !copies.has(number) && members.includes(number));
 
 /** The gaps, and the rows whose nodes are worth asking: back to the best copy, or to a gap that nobody can fill. */
-function findGaps(evidence: Evidence, best: Copy): { gaps: PastReplicaSet[]; replicaSets: PastReplicaSet[] } {
+function findUncovered(evidence: Evidence, best: Copy): { uncovered: PastReplicaSet[]; replicaSets: PastReplicaSet[] } {
   const { self, copies, members } = evidence;
   const isWitness = (number: number, epoch: number): boolean => {
     const copy = copies.get(number);
     // This node's own floor has kept out the older versions of what it forgot.
     return copy !== undefined && copy.keptSince <= epoch && (number === self || copy.floorEpoch < epoch);
   };
-  const [gaps, replicaSets]: [PastReplicaSet[], PastReplicaSet[]] = [[], []];
+  const [uncovered, replicaSets]: [PastReplicaSet[], PastReplicaSet[]] = [[], []];
   for (const replicaSet of evidence.replicaSets) {
     replicaSets.push(replicaSet);
-    if (replicaSet.epoch <= best.completeIn) return { gaps, replicaSets };
+    if (replicaSet.epoch <= best.completeIn) return { uncovered, replicaSets };
     if (replicaSet.writes === 'none' || replicaSet.voters.some((number) => isWitness(number, replicaSet.epoch)))
       continue;
-    gaps.push(replicaSet);
-    if (unheardIn(evidence, replicaSet).length === 0) return { gaps, replicaSets };
+    uncovered.push(replicaSet);
+    if (unheardIn(evidence, replicaSet).length === 0) return { uncovered, replicaSets };
   }
   // A coordinator of an older release keeps no log, so anybody may have stood in.
   const oldest = replicaSets.at(-1);
   return {
-    gaps,
+    uncovered,
     replicaSets: oldest?.isShort ? [...replicaSets, { ...oldest, voters: members, writes: 'none' }] : replicaSets,
   };
 }

@@ -262,6 +262,6 @@ function handOversOf({ layout, sets }: Survey, self: number): SlotBits {
 
 /** Number of slots that this node leads and has yet to hand over or settle. */
 export function countHandOvers(survey: Survey, self: number): number {
-  const led = eitherBits(survey.sets.led, survey.sets.inState(SlotState.TAKING_OVER));
+  const led = eitherBits(survey.sets.led, survey.sets.inState(SlotState.FAILING_OVER));
   return countSlots(bothBits(led, handOversOf(survey, self)));
 }

@@ -17,7 +17,7 @@ import type { PullResponse } from './peer-frames.js';
 import { addSlot, eitherBits, filterSlots, hasSlot, isNoSlot, noSlots, slotsOf } from './slot-bits.js';
 import type { Survey } from './survey.js';
 
-/** A failover that is under way. Its times are by the clock of take-over.ts. */
+/** A failover that is under way. Its times are by the clock of failover-runner.ts. */
 export interface Waiting {
   /** The last epoch of the former leader, if this process saw it. The log of absences lacks its receivers. */
   readonly former: Layout | undefined;

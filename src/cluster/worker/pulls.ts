@@ -119,5 +119,5 @@ function inSync(sets: SlotSets): SlotBits {
 
 /** The slots that this node leads. If both nodes are taking a slot over, the one with the higher number leads it. */
 function claimed(sets: SlotSets, hasPriority: boolean): SlotBits {
-  return hasPriority ? eitherBits(sets.led, sets.inState(SlotState.TAKING_OVER)) : sets.led;
+  return hasPriority ? eitherBits(sets.led, sets.inState(SlotState.FAILING_OVER)) : sets.led;
 }

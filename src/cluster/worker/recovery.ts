@@ -128,7 +128,7 @@ export class Recovery {
     const { layout, sets } = survey;
     const inquiries = this.#inquiries;
     const doubtful = sets.ledWith(SlotFlag.POSSIBLE_LOSS);
-    inquiries.keep(eitherBits(doubtful, sets.inState(SlotState.TAKING_OVER)));
+    inquiries.keep(eitherBits(doubtful, sets.inState(SlotState.FAILING_OVER)));
     inquiries.adopt(layout);
     inquiries.begin(survey, withoutBits(doubtful, inquiries.bitsOf(inquiries.all)));
     for (const inquiry of inquiries.all)

@@ -2,7 +2,7 @@
  * The work that is due once for a whole node. One of its workers does it, the *steward*: the live worker with the
  * lowest place.
  *
- *   take-over.ts ─▶ recovery.ts, merges.ts ─▶ catch-up.ts ─▶ hand-over.ts ─▶ digests.ts, drops.ts
+ *   failover-runner.ts ─▶ recovery.ts, merges.ts ─▶ catch-up.ts ─▶ hand-over.ts ─▶ digests.ts, drops.ts
  *
  * All that it must know is in shared memory, so another worker can take its place at any time. A new steward waits for
  * two ticks before it begins, because the former one may not have noticed yet that it was replaced.
@@ -16,6 +16,7 @@ import { Digests } from './digests.js';
 import { DroppedItems } from './dropped-items.js';
 import { Drops } from './drops.js';
 import type { ClusterReport, WorkerEnv } from './env.js';
+import { FailoverRunner } from './failover-runner.js';
 import { type Fetch, Fetches } from './fetches.js';
 import { countHandOvers, HandOvers } from './hand-over.js';
 import type { Heartbeats } from './heartbeats.js';
@@ -30,7 +31,6 @@ import type { Peers } from './peers.js';
 import { Recovery } from './recovery.js';
 import { countSlots, eitherBits, isNoSlot, noSlots, withoutBits } from './slot-bits.js';
 import { SlotSets, type Survey } from './survey.js';
-import { TakeOvers } from './take-over.js';
 
 const SETTLE_MS = 200;
 const REPORT_MS = 1_000;
@@ -43,7 +43,7 @@ export class Steward {
   readonly digests: Digests;
   readonly #links: LinkMeters;
   readonly #holdings: Holdings;
-  readonly #takeOvers: TakeOvers;
+  readonly #failovers: FailoverRunner;
   readonly #fetches: Fetches;
   readonly #inquiries: Inquiries;
   readonly #recovery: Recovery;
@@ -87,7 +87,7 @@ export class Steward {
     this.digests = new Digests(env, peers, this.#holdings);
     this.#fetches = new Fetches(env, peers, {
       onFetched: (fetch, response) => this.#onFetched(fetch, response),
-      onRetry: () => this.#takeOver(),
+      onRetry: () => this.#runFailovers(),
     });
     this.#inquiries = new Inquiries(env, this.#fetches);
     const [holdings, fetches, inquiries, { pace }] = [this.#holdings, this.#fetches, this.#inquiries, this];
@@ -96,7 +96,7 @@ export class Steward {
     const [recovery, merges] = [this.#recovery, this.#merges];
     this.#dropped = new DroppedItems(env);
     this.#catchUp = new CatchUp(env, peers, { heartbeats, holdings, merges, recovery, pace, dropped: this.#dropped });
-    this.#takeOvers = new TakeOvers(env, peers, { inquiries, fetches, recovery, holdings, links: this.#links });
+    this.#failovers = new FailoverRunner(env, peers, { inquiries, fetches, recovery, holdings, links: this.#links });
     this.#handOvers = new HandOvers(env, peers, this.#links);
     this.#drops = new Drops(env);
   }
@@ -120,10 +120,10 @@ export class Steward {
     this.#layout = layout;
     this.#fetches.enter();
     if (layout?.epoch === this.env.arena.epoch())
-      this.#takeOvers.enter(this.#survey(), before?.epoch === layout.epoch - 1 ? before : undefined);
-    else this.#takeOvers.reset();
+      this.#failovers.enter(this.#survey(), before?.epoch === layout.epoch - 1 ? before : undefined);
+    else this.#failovers.reset();
     if (layout !== undefined) this.#drops.enter(layout, before);
-    this.#takeOver();
+    this.#runFailovers();
   }
 
   /** Returns whether something has changed, or is left to do. */
@@ -140,9 +140,9 @@ export class Steward {
   onResponses(): void {
     const areSlotsNews = this.#noticeSlots();
     if (areSlotsNews && this.#sinceMs === undefined) this.env.wakeSteward();
-    const isDue = areSlotsNews || this.#takeOvers.isCatchUpDue || this.#catchUp.isDue || this.#handOvers.isDue;
+    const isDue = areSlotsNews || this.#failovers.isCatchUpDue || this.#catchUp.isDue || this.#handOvers.isDue;
     if (!isDue || !this.#isAtWork()) return;
-    if (this.#takeOvers.isCatchUpDue) this.#catchUpAll();
+    if (this.#failovers.isCatchUpDue) this.#catchUpAll();
     else if (this.#catchUp.isDue) this.#catchUp.resume(this.#survey());
     this.#handOverAndReport();
   }
@@ -205,7 +205,7 @@ export class Steward {
     this.#tellOfMissedClears();
     this.#dropped.tell();
     this.#links.tick(this.#view as TopologyView);
-    this.#takeOvers.tick(this.#survey());
+    this.#failovers.tick(this.#survey());
     this.#recovery.tick(this.#survey());
     this.#merges.tick(this.#survey(), this.#recovery.dropping);
     this.#catchUpAll();
@@ -215,8 +215,8 @@ export class Steward {
     this.#drops.tick(survey);
   }
 
-  #takeOver(): void {
-    if (this.#isAtWork()) this.#takeOvers.tick(this.#survey());
+  #runFailovers(): void {
+    if (this.#isAtWork()) this.#failovers.tick(this.#survey());
   }
 
   #onFetched(fetch: Fetch, response: PullResponse): void {
@@ -228,12 +228,12 @@ export class Steward {
     if (!isNoSlot(served)) this.env.log('merged', { peer: number, slots: countSlots(served), sinceMs });
     this.#recovery.fetched();
     this.#merges.fetched(fetch);
-    this.#takeOvers.fetched(fetch, response, counted);
-    this.#takeOver();
+    this.#failovers.fetched(fetch, response, counted);
+    this.#runFailovers();
   }
 
   #catchUpAll(): void {
-    this.#takeOvers.isCatchUpDue = false;
+    this.#failovers.isCatchUpDue = false;
     this.#catchUp.tick(this.#survey());
   }
 
@@ -288,7 +288,7 @@ export class Steward {
     const links = { brokenLinks, unreachable, lostPeers, links: all, ...faults };
     const isOnlyReceiving = lacksOnlyNewCopies(survey, this.env.self.number);
     const moving = { ...this.#catchUp.moving(survey), droppedItems: this.#dropped.items, isOnlyReceiving };
-    const ledSlots = countSlots(eitherBits(survey.sets.led, survey.sets.inState(SlotState.TAKING_OVER)));
+    const ledSlots = countSlots(eitherBits(survey.sets.led, survey.sets.inState(SlotState.FAILING_OVER)));
     this.env.report({ ...standing, handOvers, ledSlots, ...moving, clocks: this.clocks.report(linked), ...links });
   }
 
@@ -304,7 +304,7 @@ export class Steward {
 function lacksOnlyNewCopies({ layout, sets }: Survey, self: number): boolean {
   if (layout.view.next === undefined) return false;
   const lacking = withoutBits(sets.lacking, layout.slotsOf(self, ReplicaRole.RECEIVER));
-  return [lacking, sets.hidden, sets.inState(SlotState.TAKING_OVER)].every((slots) => isNoSlot(slots));
+  return [lacking, sets.hidden, sets.inState(SlotState.FAILING_OVER)].every((slots) => isNoSlot(slots));
 }
 
 /** How complete this node's copies are. */
@@ -316,7 +316,7 @@ function standingOf(
   // After a cancelled change nobody waits for the copies that this node was to get.
   const received =
     layout.view.isCancelled === true ? layout.slotsOf(self, ReplicaRole.RECEIVER) : noSlots(layout.slots);
-  const takenOver = sets.inState(SlotState.TAKING_OVER);
+  const failingOver = sets.inState(SlotState.FAILING_OVER);
   // Hidden items may wait long for a member that is away. Returning members are restored meanwhile, so that they can
   // stand in (docs/internals/replication.md, rule 20).
   const isAnyAway = layout.view.members.some(({ state }) => state === 'away');
@@ -326,7 +326,7 @@ function standingOf(
   // A bypassed member keeps its copies, so nobody waits for those of its stand-ins.
   const isBypassing = !layout.view.isFilling && layout.view.members.some(({ isBypassed }) => isBypassed);
   const spare = isBypassing ? layout.slotsOf(self, ReplicaRole.STAND_IN) : received;
-  const isSynced = isNoSlot(withoutBits(lacking, spare)) && isNoSlot(takenOver);
+  const isSynced = isNoSlot(withoutBits(lacking, spare)) && isNoSlot(failingOver);
   return {
     syncedEpoch: isSynced ? layout.epoch : 0,
     possibleLossSlots: countSlots(sets.doubtful),

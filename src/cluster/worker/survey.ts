@@ -49,7 +49,7 @@ export class SlotSets {
 
   /** Slots led here that may lack acknowledged writes. During a take-over, an absent member may have the only copy. */
   get doubtful(): SlotBits {
-    return eitherBits(this.ledWith(SlotFlag.POSSIBLE_LOSS), this.inState(SlotState.TAKING_OVER));
+    return eitherBits(this.ledWith(SlotFlag.POSSIBLE_LOSS), this.inState(SlotState.FAILING_OVER));
   }
 
   /** Slots that this node leads and that wait for other nodes' copies. The hidden ones are among them. */

@@ -294,7 +294,7 @@ export class Control {
   #slotCounts(): Record<string, number> {
     const sets = SlotSets.read(this.native);
     const inState = (state: SlotState): number => countSlots(sets.inState(state));
-    const [takingOverSlots, joiningSlots] = [inState(SlotState.TAKING_OVER), inState(SlotState.JOINING)];
+    const [takingOverSlots, joiningSlots] = [inState(SlotState.FAILING_OVER), inState(SlotState.JOINING)];
     return {
       slots: countSlots(sets.led) + takingOverSlots,
       takingOverSlots,

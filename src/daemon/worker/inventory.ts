@@ -71,8 +71,8 @@ export class Inventory {
       this.#counted = { atMs, sets, counts: this.#count(groupsOf(places, sets), topology, stats) };
     }
     const empty = bothBits(places.standIn, eitherBits(sets.lacking, sets.flagged(SlotFlag.POSSIBLE_LOSS)));
-    const takenOver = bothBits(places.standIn, sets.inState(SlotState.TAKING_OVER));
-    const incomplete = [empty, takenOver].reduce(eitherBits, this.#lagging(topology, sets));
+    const failingOver = bothBits(places.standIn, sets.inState(SlotState.FAILING_OVER));
+    const incomplete = [empty, failingOver].reduce(eitherBits, this.#lagging(topology, sets));
     return {
       ...this.#counted.counts,
       incomplete: isNoSlot(incomplete) ? '' : Buffer.from(incomplete).toString('base64'),
@@ -129,7 +129,7 @@ function placesOf(topology: TopologyView, self: number): Places {
 
 /** HOT while slots move, and not compiled yet then: no call for a slot. */
 function groupsOf({ replicaSetOf, backed, handed }: Places, sets: SlotSets): Uint8Array {
-  const led = eitherBits(sets.led, sets.inState(SlotState.TAKING_OVER));
+  const led = eitherBits(sets.led, sets.inState(SlotState.FAILING_OVER));
   // Once a slot is handed over, its former leader is next in line instead of the first replica.
   const passed = withoutBits(sets.flagged(SlotFlag.GOAL_HEARD), handed);
   const groups = new Uint8Array(replicaSetOf.length).fill(OTHER);

@@ -184,7 +184,7 @@ class Restarts {
       node.isUp ? stateOf(node) !== 'away' && node.arena.epoch() === world.view.epoch : stateOf(node) === 'away';
     if (!(await this.#wait(LIVENESS_MS, () => world.nodes.every(isKnown))))
       throw new Error('no epoch shows who is down');
-    const isServing = (node: SimNode): boolean => !node.isUp || (stateOf(node) === 'in' && !node.isTakingOver());
+    const isServing = (node: SimNode): boolean => !node.isUp || (stateOf(node) === 'in' && !node.isFailingOver());
     // Some runs go on in the middle of a return.
     const isHasty = step.kind === 'start' && this.random.chance(0.2);
     await this.#wait(isHasty ? this.random.between(300, 900) : RETURN_MS_MAX, () => world.nodes.every(isServing));

@@ -184,7 +184,7 @@ export class Stage {
       return present.includes(node) ? state !== 'away' && node.arena.epoch() === world.view.epoch : state === 'away';
     };
     await this.waitUntil(() => (world.nodes.every(isKnown) ? undefined : 'no epoch shows who is absent'));
-    const isServing = (): boolean => present.every((node) => isKnown(node) && !node.isTakingOver());
+    const isServing = (): boolean => present.every((node) => isKnown(node) && !node.isFailingOver());
     // With `fence` a take-over may wait for the absent nodes.
     await this.wait(world.options.onPartition === 'fence' ? 1_500 : LIVENESS_MS, isServing);
     await this.wait(REPLICATION_MS);

@@ -209,7 +209,7 @@ export class Story {
     const { stage } = this;
     // A node begins its take-over when it hears of the epoch that ends its return.
     const isReturning = (node: SimNode): boolean =>
-      stage.memberOf(node)?.state === 'returning' || node.seesItselfReturning() || node.isTakingOver();
+      stage.memberOf(node)?.state === 'returning' || node.seesItselfReturning() || node.isFailingOver();
     return stage.world.nodes.some((node) => node !== this.#victim && isReturning(node));
   }
 

@@ -65,7 +65,7 @@ export class Losses {
       if (!node.isUp || node.isStopping || node.livingWorkers === 0) return false;
       const received = this.world.layout.slotsOf(node.member.number, ReplicaRole.RECEIVER);
       return node.states().every((state, slot) => {
-        if (state === SlotState.TAKING_OVER) return false;
+        if (state === SlotState.FAILING_OVER) return false;
         return state !== SlotState.JOINING || hasSlot(received, slot);
       });
     });

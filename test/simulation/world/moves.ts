@@ -92,9 +92,9 @@ export class Moves {
       if (!isNoSlot(given)) this.tell({ phase: 'given', source: node.name, receiver: this.#goalOf(given) });
       return given;
     };
-    const finishTakeOver = native.finishTakeOver.bind(native);
-    native.finishTakeOver = (epoch, slots, flags) => {
-      finishTakeOver(epoch, slots, flags);
+    const finishFailover = native.finishFailover.bind(native);
+    native.finishFailover = (epoch, slots, flags) => {
+      finishFailover(epoch, slots, flags);
       // A leader that holds quorums back for its doubt is checked when it lets them in.
       if (flags !== (SlotFlag.POSSIBLE_LOSS | SlotFlag.MERGING)) this.#led(node, native, slots);
     };

@@ -56,7 +56,7 @@ export const MUTATIONS = {
   missedEpochIsNone:
     'rule 11: a node that missed epochs goes on as if it had installed them, and is taken back at once',
   coldIsWarm: 'rule 11: a node with an empty memory leads as if it had founded the cluster',
-  skipTakeOver: 'rule 18: a new leader serves at once, and asks no other copy',
+  skipFailover: 'rule 18: a new leader serves at once, and asks no other copy',
   quorumInDoubt: 'rule 18: a leader that may lack writes of a quorum serves quorums before it has asked a majority',
   blindResend: 'rule 3: the client repeats a write that may have run',
   undoubled: 'rule 8: a receiver acknowledges the first writes after an epoch begins, and drops them',
@@ -319,8 +319,8 @@ export function mutatedNative(native: NativeWorker, options: InstallOptions): Na
     ...(mutations.has('lossUnnoted') && { noteLoss: () => {} }),
     ...((mutations.has('standInsSuffice') || mutations.has('quorumInDoubt')) && { awaitCopies: () => {} }),
     ...(mutations.has('quorumInDoubt') && {
-      finishTakeOver: (epoch: number, slots: SlotBits, flags: number) =>
-        native.finishTakeOver(epoch, slots, flags & ~SlotFlag.MERGING),
+      finishFailover: (epoch: number, slots: SlotBits, flags: number) =>
+        native.finishFailover(epoch, slots, flags & ~SlotFlag.MERGING),
     }),
   };
   return new Proxy(native, {

@@ -345,7 +345,7 @@ export class SimNode implements Machine {
   isWhole(): boolean {
     const worker = this.workers.find(({ isDead }) => !isDead);
     if (worker === undefined) return false;
-    const waits: readonly number[] = [SlotState.JOINING, SlotState.TAKING_OVER];
+    const waits: readonly number[] = [SlotState.JOINING, SlotState.FAILING_OVER];
     return !statesOf(worker.native).some((state) => waits.includes(state));
   }
 
@@ -354,8 +354,8 @@ export class SimNode implements Machine {
     return members.some(({ name, state }) => name === this.name && state === 'returning');
   }
 
-  isTakingOver(): boolean {
-    return this.states().includes(SlotState.TAKING_OVER);
+  isFailingOver(): boolean {
+    return this.states().includes(SlotState.FAILING_OVER);
   }
 
   /** Whether the node knows the name as a member's. It refuses connections of strangers (worker/control.ts). */

@@ -191,7 +191,7 @@ export class SimWorker {
     this.#view = view;
     this.#enter();
     this.core.adopt(view);
-    if (this.#mutations.has('skipTakeOver') || this.#mutations.has('shrunkList')) this.#leadAtOnce();
+    if (this.#mutations.has('skipFailover') || this.#mutations.has('shrunkList')) this.#leadAtOnce();
     this.#tellClients();
     this.#settle();
   }
@@ -227,8 +227,8 @@ export class SimWorker {
 
   #leadAtOnce(): void {
     const states = statesOf(this.native);
-    const slots = slotsWhere(states.length, (slot) => states[slot] === SlotState.TAKING_OVER);
-    this.native.finishTakeOver(this.#node.arena.epoch(), slots, 0);
+    const slots = slotsWhere(states.length, (slot) => states[slot] === SlotState.FAILING_OVER);
+    this.native.finishFailover(this.#node.arena.epoch(), slots, 0);
   }
 
   pause(): void {

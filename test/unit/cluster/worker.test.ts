@@ -14,7 +14,7 @@ const DEGRADED = 3;
 /** The flags of a slot whose new leader could not ask enough other copies. */
 const DOUBT = SlotFlag.POSSIBLE_LOSS | SlotFlag.MERGING;
 /** Longer than a take-over waits for silent nodes (a second), and than two ticks of the steward. */
-const TAKE_OVER_MS = 1_500;
+const FAILOVER_MS = 1_500;
 const LEASE_MS = 3_000;
 
 const opened: Copies[] = [];
@@ -106,7 +106,7 @@ describe('a node that is lost', () => {
     for (const key of keys(50)) copies.set(key, key, { level: QUORUM });
     copies.kill(1);
     copies.change({ 1: 'away' });
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     for (const key of keys(50)) expect(copies.get(key)).toBe(key);
     for (const key of keys(50)) expect(copies.set(key, 'new')).toBe(Status.OK);
     expect(flagged(copies, 2, SlotFlag.POSSIBLE_LOSS) + flagged(copies, 3, SlotFlag.POSSIBLE_LOSS)).toBe(0);
@@ -123,7 +123,7 @@ describe('a node that is lost', () => {
     copies.kill(1);
     copies.change({ 1: 'away' });
     copies.heal();
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     expect(copies.get(key)).toBe('acknowledged');
   });
 
@@ -136,7 +136,7 @@ describe('a node that is lost', () => {
     copies.kill(2);
     copies.start(2);
     copies.change({ 1: 'away' }, { told: [2] });
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     expect(flagged(copies, 2, SlotFlag.POSSIBLE_LOSS)).toBeGreaterThan(0);
     expect(copies.node(2).report?.possibleLossSlots).toBeGreaterThan(0);
     copies.heal();
@@ -153,18 +153,18 @@ describe('a node that is lost', () => {
     const standIn = [2, 3, 4].find((number) => number !== successor && number !== third) as number;
     copies.kill(third);
     copies.change({ [third]: 'away' });
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     copies.cut(1, successor);
     expect(copies.set(key, 'acknowledged', { level: QUORUM })).toBe(Status.OK);
     copies.kill(standIn);
     copies.change({ [standIn]: 'away' }, { told: [successor] });
     copies.change({ 1: 'away' }, { told: [successor] });
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     expect(copies.get(key, { at: successor })).toBe(`status ${Status.NOT_READY}`);
     copies.heal();
     copies.change({ 1: 'returning' });
     copies.giveUp(third, standIn);
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     expect(copies.get(key)).toBe('acknowledged');
   });
 
@@ -180,7 +180,7 @@ describe('a node that is lost', () => {
     expect(copies.node(3).report?.possibleLossSlots).toBeGreaterThan(0);
     // The wait ends when the nodes are declared dead for good.
     copies.giveUp(1, 2);
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     expect(copies.get(key, { at: 3 })).toBe('value');
     expect(copies.node(3).count('possible-loss')).toBeGreaterThan(0);
   });
@@ -200,7 +200,7 @@ describe('a leader that is lost while the list of members changes', () => {
     copies.cut(3, 4);
     copies.kill(1);
     copies.change({ 1: 'away' });
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     copies.heal();
     copies.advance(5_000);
     const values = led.map((key) =>
@@ -226,7 +226,7 @@ describe('a node that is lost while it joins', () => {
     copies.cut(1, 2);
     copies.kill(4);
     copies.changeBack();
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     copies.heal();
     copies.advance(5_000);
     expect(written.filter((key) => copies.get(key) !== 'new')).toEqual([]);
@@ -240,7 +240,7 @@ describe('a node that is lost while it joins', () => {
     expect(led.length).toBeGreaterThan(0);
     copies.kill(3);
     copies.changeBack();
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     expect([1, 2].map((number) => copies.node(number).count('possible-loss'))).toEqual([1, 1]);
   });
 });
@@ -251,7 +251,7 @@ describe('the last two members of a cluster with four copies', () => {
     copies.kill(1);
     copies.kill(2);
     copies.giveUp(1, 2);
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     copies.changeTo('c', 'd');
     copies.advance(5_000);
     const reports = [3, 4].map((number) => copies.node(number).report);
@@ -268,7 +268,7 @@ describe('a node that returns', () => {
     copies.cut(1, 2);
     copies.cut(1, 3);
     copies.change({ 1: 'away' }, { told: [2, 3] });
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     for (const key of led.slice(0, 10)) expect(copies.set(key, 'new')).toBe(Status.OK);
     copies.heal();
     copies.change({ 1: 'returning' });
@@ -278,7 +278,7 @@ describe('a node that returns', () => {
     expect(sent).toBeGreaterThanOrEqual(10);
     expect(sent).toBeLessThan(60);
     copies.change({ 1: 'in' });
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     for (const key of led.slice(0, 10)) expect(copies.get(key, { at: 1 })).toBe('new');
     for (const key of led.slice(10)) expect(copies.get(key, { at: 1 })).toBe('old');
   });
@@ -290,7 +290,7 @@ describe('a node that returns', () => {
     copies.set(mine, 'alone');
     copies.set(disputed, 'alone');
     copies.change({ 1: 'away' }, { told: [2] });
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     copies.set(disputed, 'after');
     copies.heal();
     copies.change({ 1: 'returning' });
@@ -298,7 +298,7 @@ describe('a node that returns', () => {
     expect(copies.get(mine, { at: 2 })).toBe('alone');
     expect(copies.get(disputed, { at: 2 })).toBe('after');
     copies.change({ 1: 'in' });
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     expect(copies.get(mine, { at: 1 })).toBe('alone');
     expect(copies.get(disputed, { at: 1 })).toBe('after');
   });
@@ -311,20 +311,20 @@ describe('a node that returns', () => {
     expect(copies.set(key, 'acknowledged', { level: QUORUM })).toBe(Status.OK);
     copies.cut(1, 3);
     copies.change({ 1: 'away', 3: 'away' }, { told: [2] });
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     copies.heal();
     copies.change({ 3: 'returning' });
     expect(copies.set(key, 'in its place', { at: 2, level: QUORUM })).toBe(Status.NOT_READY);
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     expect(copies.get(key, { at: 2, level: QUORUM })).toBe('acknowledged');
     expect(copies.set(key, 'after it', { at: 2, level: QUORUM })).toBe(Status.OK);
     // The answers count only for this leadership, and not for the next one.
     copies.change({ 1: 'in', 3: 'in' });
-    copies.advance(TAKE_OVER_MS);
+    copies.advance(FAILOVER_MS);
     copies.cut(1, 2);
     copies.cut(2, 3);
     copies.change({ 1: 'away' }, { told: [2] });
-    copies.advance(LEASE_MS + TAKE_OVER_MS);
+    copies.advance(LEASE_MS + FAILOVER_MS);
     const doubts = [...flagsOf(nativeOf(copies, 2))].filter((flags) => (flags & SlotFlag.POSSIBLE_LOSS) !== 0);
     expect(new Set(doubts)).toEqual(new Set([DOUBT]));
   });

@@ -20,7 +20,7 @@
  * them there.
  */
 import { SlotFlag, SlotState } from '../../store/index.js';
-import { TAKE_OVER_MS_MIN, takeOverMs } from '../health/timeouts.js';
+import { FAILOVER_WAIT_MS_MIN, failoverWaitMs } from '../health/timeouts.js';
 import { mayBeAsked } from '../records.js';
 import type { WorkerEnv } from './env.js';
 import { type Decision, decide, type Situation } from './failover.js';
@@ -41,7 +41,7 @@ const WATCHED_MS_MAX = 300;
 const SLOW_LINK_LEASES = 10;
 const MERGING_FROM_COPIES = 4;
 
-export interface TakeOverParts {
+export interface FailoverParts {
   readonly inquiries: Inquiries;
   readonly fetches: Fetches;
   readonly recovery: Recovery;
@@ -49,7 +49,7 @@ export interface TakeOverParts {
   readonly links: LinkMeters;
 }
 
-export class TakeOvers {
+export class FailoverRunner {
   /** Slots have become MERGING. Their quorums wait for catch-up, which should therefore not wait for a tick. */
   isCatchUpDue = false;
   /** A clock that runs only while this process does. */
@@ -59,7 +59,7 @@ export class TakeOvers {
   constructor(
     private readonly env: WorkerEnv,
     private readonly peers: Peers,
-    private readonly parts: TakeOverParts,
+    private readonly parts: FailoverParts,
   ) {}
 
   /**
@@ -87,7 +87,7 @@ export class TakeOvers {
 
   /** Asks the nodes that are needed, and serves the slots that need nobody more. */
   tick(survey: Survey): void {
-    if (isNoSlot(survey.sets.inState(SlotState.TAKING_OVER))) return;
+    if (isNoSlot(survey.sets.inState(SlotState.FAILING_OVER))) return;
     const { inquiries } = this.parts;
     const { layout } = survey;
     inquiries.adopt(layout);
@@ -129,13 +129,13 @@ export class TakeOvers {
   }
 
   #underWay({ sets }: Survey): readonly Inquiry[] {
-    return this.parts.inquiries.among(sets.inState(SlotState.TAKING_OVER)).filter(({ waiting }) => waiting);
+    return this.parts.inquiries.among(sets.inState(SlotState.FAILING_OVER)).filter(({ waiting }) => waiting);
   }
 
   #begin(survey: Survey, former: Layout | undefined): void {
     const { inquiries } = this.parts;
     const nowMs = this.#look();
-    const slots = withoutBits(survey.sets.inState(SlotState.TAKING_OVER), inquiries.bitsOf(this.#underWay(survey)));
+    const slots = withoutBits(survey.sets.inState(SlotState.FAILING_OVER), inquiries.bitsOf(this.#underWay(survey)));
     if (isNoSlot(slots)) return;
     inquiries.begin(survey, slots, { former, beganMs: nowMs, askedMs: nowMs });
     this.env.log('take-over', { epoch: survey.layout.epoch, slots: countSlots(slots) });
@@ -168,11 +168,11 @@ export class TakeOvers {
       isPartnerUnheard: neighbours.some((number) => layout.isPartner(slot, number) && isAskable(number)),
       isHolderAbsent: unheard(formerSet, layout.baseReplicaSet(slot)).some((one) => memberOf(one) && !canRespond(one)),
       isFencing: this.env.onPartition !== 'serve',
-      hasWaited: this.#watchedMs - beganMs >= TAKE_OVER_MS_MIN,
+      hasWaited: this.#watchedMs - beganMs >= FAILOVER_WAIT_MS_MIN,
       canRespond,
       isOverdue: (number, isCovered) => {
         const timeoutMs = isCovered && number !== formerSet[0] ? 0 : this.#timeoutMs(inquiry, number, isCovered);
-        return this.#watchedMs - askedMs >= Math.max(TAKE_OVER_MS_MIN, timeoutMs);
+        return this.#watchedMs - askedMs >= Math.max(FAILOVER_WAIT_MS_MIN, timeoutMs);
       },
     };
   }
@@ -183,7 +183,7 @@ export class TakeOvers {
     if (links.silentMsOf(number) >= leaseMs) return 0;
     if (links.wasSlow(number)) return SLOW_LINK_LEASES * leaseMs;
     const wasInSync = copies.get(this.env.self.number)?.wasInSync === true;
-    return wasInSync && !isCovered ? leaseMs : takeOverMs(links.of(number), leaseMs);
+    return wasInSync && !isCovered ? leaseMs : failoverWaitMs(links.of(number), leaseMs);
   }
 
   #ask({ epoch }: Layout, asking: readonly Inquiry[], decisions: ReadonlyMap<Inquiry, Decision>): void {
@@ -205,7 +205,7 @@ export class TakeOvers {
     const isMerging = flags !== 0 || view.rf >= MERGING_FROM_COPIES;
     const tookMs = Math.round(this.#watchedMs - ((served[0] as Inquiry).waiting as Waiting).askedMs);
     recovery.prepare(served);
-    this.env.native.finishTakeOver(epoch, slots, flags | (isMerging ? SlotFlag.MERGING : 0));
+    this.env.native.finishFailover(epoch, slots, flags | (isMerging ? SlotFlag.MERGING : 0));
     // Before any replica is declared in sync, so that the note is lost only with a new report (rule 42).
     if (flags !== 0) this.env.native.noteLoss(firstSlotOf(slots));
     for (const inquiry of served) inquiry.waiting = undefined;
