@@ -4,7 +4,7 @@
  * redirects. A key that its leader reports as absent is missing at once.
  */
 import { connect } from 'node:net';
-import { Routes } from '../../src/client/routing/router.js';
+import { Routes } from '../../src/client/routing/routes.js';
 import type { Henge } from '../../src/index.js';
 import {
   Encoding,

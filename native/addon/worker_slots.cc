@@ -132,7 +132,7 @@ std::vector<Method> slotMethods() {
       {"install", unlocked<install>},
       {"slotSets", unlocked<slotSets>},
       {"countUnsynced", unlocked<unsynced>},
-      {"isSteward", unlocked<copies<&Copies::siblings, &Siblings::isSteward>>},
+      {"isMaintenanceWorker", unlocked<copies<&Copies::siblings, &Siblings::isSteward>>},
       {"reigns", locked<copies<&Copies::slots, &SlotStates::reigns>>},
       {"peerBits", locked<copies<&Copies::catchUp, &CatchUp::peerBits>>},
       {"peerNews", locked<copies<&Copies::peers, &PeerStatus::news>>},

@@ -3,8 +3,8 @@
 import type { ConnectOptions } from '../index.js';
 import { Lookups } from './base/bentocache-lookups.js';
 import { type ClientOrUrl, type ClientSource, type Connection, optionsWithClient } from './base/connection.js';
+import { connectionOf, LibraryItems, namespaceOf } from './base/library-items.js';
 import { refuseScope } from './base/settings.js';
-import { connectionOf, namespaceOf, Shelf } from './base/shelf.js';
 import { checkVersion } from './base/versions.js';
 
 const SUPPORTED = { name: 'bentocache', from: '1.0.0', below: '2.0.0' };
@@ -48,32 +48,32 @@ export function hengeDriver(given?: HengeDriverOptions | ClientOrUrl): HengeLaye
     options: prefix === undefined ? {} : { prefix },
     factory(config) {
       checkVersion(connection.warnings, SUPPORTED);
-      const shelf = new Shelf(connection, namespaceOf('bentocache', config.prefix));
-      return driverOf(connection, shelf, new Lookups(), config.prefix?.replace(/(?<=[^:]):*$/, ':') ?? '');
+      const libraryItems = new LibraryItems(connection, namespaceOf('bentocache', config.prefix));
+      return driverOf(connection, libraryItems, new Lookups(), config.prefix?.replace(/(?<=[^:]):*$/, ':') ?? '');
     },
   };
 }
 
 /** `prefix` begins the keys as bentocache names them. */
-function driverOf(connection: Connection, shelf: Shelf, lookups: Lookups, prefix: string): HengeDriver {
+function driverOf(connection: Connection, libraryItems: LibraryItems, lookups: Lookups, prefix: string): HengeDriver {
   return {
     type: 'l2',
-    namespace: (name) => driverOf(connection, shelf.within(name), lookups, `${prefix}${name}:`),
-    get: (key) => lookups.read(shelf, prefix, key),
-    has: (key) => shelf.has(key),
-    pull: (key) => shelf.take(key),
+    namespace: (name) => driverOf(connection, libraryItems.within(name), lookups, `${prefix}${name}:`),
+    get: (key) => lookups.read(libraryItems, prefix, key),
+    has: (key) => libraryItems.has(key),
+    pull: (key) => libraryItems.take(key),
     async set(key, value, ttl) {
-      await shelf.set(key, value, ttl || Number.POSITIVE_INFINITY);
+      await libraryItems.set(key, value, ttl || Number.POSITIVE_INFINITY);
       return true;
     },
-    delete: (key) => shelf.delete(key),
+    delete: (key) => libraryItems.delete(key),
     async deleteMany(keys) {
-      await shelf.deleteMany(keys);
+      await libraryItems.deleteMany(keys);
       return true;
     },
     async clear(scope?: unknown) {
       refuseScope('clear', scope);
-      await shelf.clear();
+      await libraryItems.clear();
     },
     disconnect: () => connection.close(),
   };

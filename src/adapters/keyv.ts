@@ -3,8 +3,8 @@
 import { EventEmitter } from 'node:events';
 import { HengeError } from '../index.js';
 import type { ClientSource, Connection } from './base/connection.js';
+import { connectionOf, LibraryItems, namespaceOf } from './base/library-items.js';
 import { refuseScope } from './base/settings.js';
-import { connectionOf, namespaceOf, Shelf } from './base/shelf.js';
 import { callerNamed, checkVersion, isBefore } from './base/versions.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: fits the types of both versions of Keyv without importing either
@@ -39,7 +39,7 @@ abstract class Store extends Emitter {
   readonly #connection: Connection;
   #isChecked = false;
   #callerChecksLeft = 0;
-  #opened: { readonly namespace: string | undefined; readonly shelf: Shelf } | undefined;
+  #opened: { readonly namespace: string | undefined; readonly libraryItems: LibraryItems } | undefined;
 
   /** Without a `source`, the store finds its cluster by HENGE_URL or HENGE_SEEDS. */
   constructor(source?: ClientSource) {
@@ -52,7 +52,7 @@ abstract class Store extends Emitter {
   clear(): Promise<void>;
   async clear(scope?: unknown): Promise<void> {
     refuseScope('clear', scope);
-    return this.shelf.clear();
+    return this.libraryItems.clear();
   }
 
   /** Closes the client only if this store made it. */
@@ -64,13 +64,13 @@ abstract class Store extends Emitter {
   protected adapt(_version: string | undefined): void {}
 
   /** @internal */
-  protected get shelf(): Shelf {
+  protected get libraryItems(): LibraryItems {
     // Keyv 5.0 does not listen if `emitErrors` is false.
     this.#checkVersion();
     const { namespace } = this;
     if (this.#opened === undefined || this.#opened.namespace !== namespace)
-      this.#opened = { namespace, shelf: new Shelf(this.#connection, namespaceOf('keyv', namespace)) };
-    return this.#opened.shelf;
+      this.#opened = { namespace, libraryItems: new LibraryItems(this.#connection, namespaceOf('keyv', namespace)) };
+    return this.#opened.libraryItems;
   }
 
   /** @internal */
@@ -114,7 +114,7 @@ export class KeyvHenge extends Store {
   async get(key: string): Promise<Any> {
     this.checkCaller();
     try {
-      return await this.shelf.get(this.#own(key));
+      return await this.libraryItems.get(this.#own(key));
     } catch (error) {
       this.report(error);
       if (this.#handlesErrors && isAwaitedByGet(new Error())) throw error;
@@ -123,7 +123,7 @@ export class KeyvHenge extends Store {
   }
 
   getMany(keys: string[]): Promise<Any[]> {
-    return this.#orMisses(keys, undefined, (own) => this.shelf.getMany(own));
+    return this.#orMisses(keys, undefined, (own) => this.libraryItems.getMany(own));
   }
 
   async has(key: string): Promise<boolean> {
@@ -131,26 +131,26 @@ export class KeyvHenge extends Store {
   }
 
   hasMany(keys: string[]): Promise<boolean[]> {
-    return this.#orMisses(keys, false, (own) => this.shelf.hasMany(own));
+    return this.#orMisses(keys, false, (own) => this.libraryItems.hasMany(own));
   }
 
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    return this.#orFalse(this.shelf.set(this.#own(key), value, ttl || undefined).then(() => true));
+    return this.#orFalse(this.libraryItems.set(this.#own(key), value, ttl || undefined).then(() => true));
   }
 
   /** Resolves to a boolean for each entry: Keyv 5 returns this result, although its types ask for none. */
   async setMany(entries: { key: string; value: unknown; ttl?: number | undefined }[]): Promise<Any> {
-    await this.shelf.setMany(entries.map(({ key, value, ttl }) => [this.#own(key), value, ttl || undefined]));
+    await this.libraryItems.setMany(entries.map(({ key, value, ttl }) => [this.#own(key), value, ttl || undefined]));
     return entries.map(() => true);
   }
 
   async delete(key: string): Promise<boolean> {
-    return this.#orFalse(this.shelf.delete(this.#own(key)));
+    return this.#orFalse(this.libraryItems.delete(this.#own(key)));
   }
 
   /** Resolves to whether all keys existed, as with Keyv's own store. */
   async deleteMany(keys: string[]): Promise<boolean> {
-    const deleted = this.shelf.deleteMany(keys.map((key) => this.#own(key)));
+    const deleted = this.libraryItems.deleteMany(keys.map((key) => this.#own(key)));
     // Keyv 6 wants a result for each key.
     if (this.#version !== undefined && !isBefore(this.#version, '6.0.0')) return deleted as Any;
     return this.#orFalse(deleted.then((all) => all.every(Boolean)));
@@ -164,7 +164,7 @@ export class KeyvHenge extends Store {
 
   async *iterator(_namespace?: string): AsyncGenerator<Any[], void> {
     const prefix = this.namespace ? `${this.namespace}:` : '';
-    for await (const [key, value] of this.shelf.entries()) {
+    for await (const [key, value] of this.libraryItems.entries()) {
       yield [prefix && key.startsWith(UNPREFIXED) ? key.slice(UNPREFIXED.length) : prefix + key, value];
     }
   }
@@ -221,41 +221,41 @@ export class KeyvHenge6 extends Store {
 
   get(key: string): Promise<Any> {
     this.checkCaller();
-    return this.shelf.get(key);
+    return this.libraryItems.get(key);
   }
 
   getMany(keys: string[]): Promise<Any[]> {
-    return this.shelf.getMany(keys);
+    return this.libraryItems.getMany(keys);
   }
 
   has(key: string): Promise<boolean> {
-    return this.shelf.has(key);
+    return this.libraryItems.has(key);
   }
 
   hasMany(keys: string[]): Promise<boolean[]> {
-    return this.shelf.hasMany(keys);
+    return this.libraryItems.hasMany(keys);
   }
 
   async set(key: string, value: unknown, expires?: number): Promise<boolean> {
-    await this.shelf.set(key, value, lifetimeOf(expires));
+    await this.libraryItems.set(key, value, lifetimeOf(expires));
     return true;
   }
 
   async setMany(entries: { key: string; value: unknown; expires?: number | undefined }[]): Promise<boolean[]> {
-    await this.shelf.setMany(entries.map(({ key, value, expires }) => [key, value, lifetimeOf(expires)]));
+    await this.libraryItems.setMany(entries.map(({ key, value, expires }) => [key, value, lifetimeOf(expires)]));
     return entries.map(() => true);
   }
 
   delete(key: string): Promise<boolean> {
-    return this.shelf.delete(key);
+    return this.libraryItems.delete(key);
   }
 
   deleteMany(keys: string[]): Promise<boolean[]> {
-    return this.shelf.deleteMany(keys);
+    return this.libraryItems.deleteMany(keys);
   }
 
   iterator(): AsyncGenerator<Any[], void> {
-    return this.shelf.entries();
+    return this.libraryItems.entries();
   }
 }
 

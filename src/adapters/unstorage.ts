@@ -2,7 +2,7 @@
 
 import { type ConnectOptions, HengeError } from '../index.js';
 import { type ClientOrUrl, type ClientSource, optionsWithClient } from './base/connection.js';
-import { connectionOf, namespaceOf, Shelf } from './base/shelf.js';
+import { connectionOf, LibraryItems, namespaceOf } from './base/library-items.js';
 import { checkVersion } from './base/versions.js';
 
 const SUPPORTED = { name: 'unstorage', from: '1.0.0', below: '2.0.0' };
@@ -52,30 +52,32 @@ export default function hengeDriver(given?: HengeDriverOptions | ClientOrUrl): H
   const { client, base, ttl, driver: _, ...connectOptions } = options;
   const connection = connectionOf('unstorage', client, connectOptions);
   checkVersion(connection.warnings, SUPPORTED);
-  const shelf = new Shelf(connection, namespaceOf('unstorage', base && withoutColon(base)));
+  const libraryItems = new LibraryItems(connection, namespaceOf('unstorage', base && withoutColon(base)));
   const defaultMs = millisecondsOf(ttl);
   const lifetimeOf = (item: ItemOptions | undefined) => millisecondsOf(item?.ttl) ?? defaultMs;
   const get = async (key: string) =>
-    (await (key.endsWith(META_SUFFIX) ? shelf.getUncounted<string>(key) : shelf.get<string>(key))) ?? null;
-  const set = async (key: string, value: unknown, item?: ItemOptions) => shelf.set(key, value, lifetimeOf(item));
+    (await (key.endsWith(META_SUFFIX) ? libraryItems.getUncounted<string>(key) : libraryItems.get<string>(key))) ??
+    null;
+  const set = async (key: string, value: unknown, item?: ItemOptions) => libraryItems.set(key, value, lifetimeOf(item));
   return {
     name: 'henge',
     options,
-    hasItem: (key) => shelf.has(key),
+    hasItem: (key) => libraryItems.has(key),
     getItem: get,
     getItemRaw: get,
     async getItems(items) {
-      const values = await shelf.getMany<string>(items.map(({ key }) => key));
+      const values = await libraryItems.getMany<string>(items.map(({ key }) => key));
       return items.map(({ key }, at) => ({ key, value: values[at] ?? null }));
     },
     setItem: set,
     setItemRaw: set,
-    setItems: async (items) => shelf.setMany(items.map((item) => [item.key, item.value, lifetimeOf(item.options)])),
+    setItems: async (items) =>
+      libraryItems.setMany(items.map((item) => [item.key, item.value, lifetimeOf(item.options)])),
     async removeItem(key) {
-      await shelf.delete(key);
+      await libraryItems.delete(key);
     },
-    getKeys: (prefix = '') => shelf.keys(prefix),
-    clear: (prefix) => (prefix ? shelf.within(withoutColon(prefix)) : shelf).clear(),
+    getKeys: (prefix = '') => libraryItems.keys(prefix),
+    clear: (prefix) => (prefix ? libraryItems.within(withoutColon(prefix)) : libraryItems).clear(),
     dispose: () => connection.close(),
   };
 }

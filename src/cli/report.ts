@@ -5,7 +5,7 @@
  */
 import { escapeBraces } from '../client/base/braces.js';
 import { Henge, type Member, type Topology } from '../client/index.js';
-import { Routes } from '../client/routing/router.js';
+import { Routes } from '../client/routing/routes.js';
 import type { RebalanceStatus } from '../cluster/index.js';
 import { largestTagText } from '../formats/tag-skew.js';
 import { NO_NODE, SLOTS, slotOf, withoutBypass } from '../ring/index.js';
@@ -105,7 +105,7 @@ export interface AssessedCluster extends ClusterReport, Omit<Assessment, 'member
 /** Fetches the topology. The function that it resolves to also gives later ones. */
 async function follow(cluster: Henge): Promise<() => Topology> {
   const fetched = await cluster.topology();
-  return () => Henge.fleetOf(cluster).topology ?? fetched;
+  return () => Henge.routerOf(cluster).topology ?? fetched;
 }
 
 export async function readCluster(cluster: Henge): Promise<ClusterReport> {

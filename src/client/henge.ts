@@ -26,10 +26,10 @@ import { Near, type NearCounts } from './near/near.js';
 import { type ClientSettings, type ConnectOptions, optionsOf, settingsOf } from './options.js';
 import { KeyQueues } from './order/key-queues.js';
 import { ReadCounts } from './reading/counts.js';
-import { Opener } from './reading/opener.js';
-import { Fleet, type FleetEvents } from './routing/fleet.js';
+import { ValueResolver } from './reading/value-resolver.js';
 import { checkHealth, type Health } from './routing/health-check.js';
-import type { Topology } from './routing/router.js';
+import { RequestRouter, type RouterEvents } from './routing/request-router.js';
+import type { Topology } from './routing/routes.js';
 import { Tags } from './tags/tags.js';
 import { publishLoad } from './telemetry/loads.js';
 import { type CallCounts, CallMeter, type NamespaceCounts } from './telemetry/metrics.js';
@@ -97,18 +97,18 @@ const CLOSE_MS_MAX = 1_000;
 const CLOSE_STEP_MS = 5;
 
 type Emit = <E extends keyof HengeEvents>(event: E, ...values: HengeEvents[E]) => void;
-type FleetMaker = (settings: ClientSettings, events: FleetEvents) => Fleet;
+type RouterMaker = (settings: ClientSettings, events: RouterEvents) => RequestRouter;
 type CarrierMaker = (topics: Topics) => Carrier;
 
-function connectedFleet(settings: ClientSettings, events: FleetEvents): Fleet {
+function connectedRouter(settings: ClientSettings, events: RouterEvents): RequestRouter {
   const startedAt = performance.now();
-  return new Fleet(settings, events, () => Math.floor(performance.now() - startedAt), Math.random);
+  return new RequestRouter(settings, events, () => Math.floor(performance.now() - startedAt), Math.random);
 }
 
 /** From the ground up: each part gets only parts that were made before it. */
 function assemble(
   settings: ClientSettings,
-  makeFleet: FleetMaker,
+  makeRouter: RouterMaker,
   { emit, loaderEnded }: { emit: Emit } & Pick<LoadEvents, 'loaderEnded'>,
   makeCarrier?: CarrierMaker,
 ): Parts {
@@ -116,7 +116,7 @@ function assemble(
   const appKey = (key: Key): Key => (settings.hashTags ? key : (unescapeBraces(key) ?? key));
   const appError = <E>(error: E): E => (settings.hashTags ? error : withAppKey(error));
   const look = (error?: HengeError): void => turns.nextTick(() => channels.carrier.look(error));
-  const fleet = makeFleet(settings, {
+  const router = makeRouter(settings, {
     topology: (topology) => {
       emit('topology', topology);
       look();
@@ -135,22 +135,22 @@ function assemble(
     direct: (nodeName) => emit('direct', nodeName),
     degraded: (count) => emit('degraded', count),
   });
-  const large = new LargeValues(fleet, settings.large);
+  const large = new LargeValues(router, settings.large);
   const compressor = compression && new Compressor(compression, unsentBytesMax);
   const near = settings.near && new Near(settings.near, appNow, classes, (key) => queues.isBeingWritten(key));
-  if (near !== undefined) fleet.watches.add(near);
-  const tags = new Tags(fleet, near, (names, error) => emit('unconfirmed', names, appError(error)));
-  const counts = new ReadCounts(fleet);
-  const opener = new Opener(fleet, tags, large, classes, counts);
-  const queues: KeyQueues = new KeyQueues(fleet, compressor, new Writes({ fleet, large, opener }), unsentBytesMax);
-  const locks = new Locks(fleet, settings);
-  const cluster = { fleet, settings, random: fleet.random };
+  if (near !== undefined) router.watches.add(near);
+  const tags = new Tags(router, near, (names, error) => emit('unconfirmed', names, appError(error)));
+  const counts = new ReadCounts(router);
+  const resolver = new ValueResolver(router, tags, large, classes, counts);
+  const queues: KeyQueues = new KeyQueues(router, compressor, new Writes({ router, large, resolver }), unsentBytesMax);
+  const locks = new Locks(router, settings);
+  const cluster = { router, settings, random: router.random };
   const channels: Channels = new Channels(
-    fleet,
+    router,
     settings,
     makeCarrier ?? ((topics) => networkCarrier(cluster, topics)),
   );
-  const parts = { settings, channels, fleet, large, queues, near, tags, opener, counts, locks };
+  const parts = { settings, channels, router, large, queues, near, tags, resolver, counts, locks };
   const flights = new Flights(parts, {
     unstored: (key, error) => emit('unstored', appKey(key), appError(error)),
     refreshFailed: (key, error) => emit('refreshFailed', appKey(key), appError(error)),
@@ -162,7 +162,7 @@ function assemble(
 /** A client of one cluster. Use one for each process. */
 export class Henge extends Keyspace implements AsyncDisposable {
   readonly #parts: Parts;
-  readonly #fleet: Fleet;
+  readonly #router: RequestRouter;
   readonly #settings: ClientSettings;
   readonly #events: EventEmitter<HengeEvents>;
   readonly #counts: { unstored: number; refreshFailed: number };
@@ -180,9 +180,9 @@ export class Henge extends Keyspace implements AsyncDisposable {
   /** The same with a URL: 'henge://user:password@a:7411,b:7411', or 'henges://...' for TLS. */
   constructor(url: string | undefined, options?: ConnectOptions);
   /** @internal For `henge/testing`, which passes a fleet without a network. */
-  constructor(options: ConnectOptions, makeFleet: FleetMaker, makeCarrier?: CarrierMaker);
-  constructor(first?: string | ConnectOptions, second?: ConnectOptions | FleetMaker, makeCarrier?: CarrierMaker) {
-    const [more, makeFleet] = typeof second === 'function' ? [undefined, second] : [second, connectedFleet];
+  constructor(options: ConnectOptions, makeRouter: RouterMaker, makeCarrier?: CarrierMaker);
+  constructor(first?: string | ConnectOptions, second?: ConnectOptions | RouterMaker, makeCarrier?: CarrierMaker) {
+    const [more, makeRouter] = typeof second === 'function' ? [undefined, second] : [second, connectedRouter];
     const settings = settingsOf(optionsOf(first, more));
     const events = new EventEmitter<HengeEvents>();
     const counts = { unstored: 0, refreshFailed: 0 };
@@ -194,14 +194,14 @@ export class Henge extends Keyspace implements AsyncDisposable {
       turns.nextTick(() => (this.#heldEvents === undefined ? tell() : this.#heldEvents.push(tell)));
     };
     const loaderEnded: LoadEvents['loaderEnded'] = (scope, run) => publishLoad(this, scope, run);
-    const parts = assemble(settings, makeFleet, { emit, loaderEnded }, makeCarrier);
+    const parts = assemble(settings, makeRouter, { emit, loaderEnded }, makeCarrier);
     super(parts, '');
     this.#parts = parts;
-    this.#fleet = parts.fleet;
+    this.#router = parts.router;
     this.#settings = settings;
     this.#events = events;
     this.#counts = counts;
-    parts.fleet.begin();
+    parts.router.begin();
   }
 
   /**
@@ -215,20 +215,20 @@ export class Henge extends Keyspace implements AsyncDisposable {
     try {
       await henge.#connect();
     } catch (error) {
-      henge.#fleet.close();
+      henge.#router.close();
       throw error;
     }
     return henge;
   }
 
   async #connect(): Promise<void> {
-    const fleet = this.#fleet;
+    const router = this.#router;
     const { connectDeadlineMs } = this.#settings;
-    const deadlineAt = fleet.now + connectDeadlineMs;
-    await fleet.known(connectDeadlineMs);
+    const deadlineAt = router.now + connectDeadlineMs;
+    await router.known(connectDeadlineMs);
     const held: (() => void)[] = [];
     this.#heldEvents = held;
-    await fleet.connected(deadlineAt - fleet.now);
+    await router.connected(deadlineAt - router.now);
     turns.nextTick(() => {
       this.#heldEvents = undefined;
       for (const tell of held) tell();
@@ -236,8 +236,8 @@ export class Henge extends Keyspace implements AsyncDisposable {
   }
 
   /** @internal For `henge import`, which stores bytes with encodings of its own choice. */
-  static fleetOf(henge: Henge): Fleet {
-    return henge.#fleet;
+  static routerOf(henge: Henge): RequestRouter {
+    return henge.#router;
   }
 
   /** @internal For the relay, which replays invalidations by the prefix of their namespace. */
@@ -265,7 +265,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
     this.#meter ??= new CallMeter(this);
     // A meter that stays makes all clients of the process trace their calls.
     if (this.#closing !== undefined) this.#meter.stop();
-    const connections = this.#fleet.connections;
+    const connections = this.#router.connections;
     const near = { hits: 0, misses: 0, ...this.#parts.near?.counts };
     const { locks, channels } = this.#parts;
     return {
@@ -297,7 +297,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
 
   /** Asks a node for the cluster's members and epoch. */
   async topology(): Promise<Topology> {
-    return this.#fleet.fetchTopology();
+    return this.#router.fetchTopology();
   }
 
   /**
@@ -305,7 +305,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
    * and sessions follow it. At least 5,000, which is also its value until the client has connected.
    */
   get failoverMs(): number {
-    return this.#fleet.failoverMs;
+    return this.#router.failoverMs;
   }
 
   /**
@@ -314,7 +314,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
    * @throws HengeError INVALID_ARGUMENT
    */
   async health(options: Pick<CallOptions, 'deadlineMs'> = {}): Promise<Health> {
-    return checkHealth(this.#fleet, deadlineOf(options, this.#settings.deadlineMs, { deadlineMs: true }));
+    return checkHealth(this.#router, deadlineOf(options, this.#settings.deadlineMs, { deadlineMs: true }));
   }
 
   /** Asks a node for its statistics (docs/internals/protocol.md). */
@@ -333,8 +333,8 @@ export class Henge extends Keyspace implements AsyncDisposable {
 
   /** Sends a request whose answer is JSON. */
   async #askNode(nodeName: string, draft: Draft): Promise<unknown> {
-    if (this.#fleet.isClosing) throw closedError();
-    const response = (await this.#fleet.issueTo(nodeName, draft)) as ResponseFrame;
+    if (this.#router.isClosing) throw closedError();
+    const response = (await this.#router.issueTo(nodeName, draft)) as ResponseFrame;
     return JSON.parse(response.value.toString());
   }
 
@@ -353,16 +353,16 @@ export class Henge extends Keyspace implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
-    const { fleet, queues, large, flights, tags, locks, channels } = this.#parts;
+    const { router, queues, large, flights, tags, locks, channels } = this.#parts;
     const openCalls = (): number =>
-      fleet.awaited +
+      router.awaited +
       queues.open +
       large.waiting +
       flights.count +
       tags.invalidations.count +
       locks.open +
       channels.carrier.awaited;
-    fleet.isClosing = true;
+    router.isClosing = true;
     locks.close();
     const endAt = performance.now() + CLOSE_MS_MAX;
     while (openCalls() > 0 && performance.now() < endAt) {
@@ -372,8 +372,8 @@ export class Henge extends Keyspace implements AsyncDisposable {
     if (openCalls() > 0) await new Promise<void>(afterReading);
     tags.invalidations.close();
     channels.close();
-    fleet.watches.close();
-    locks.afterCallbacks(() => fleet.close());
+    router.watches.close();
+    locks.afterCallbacks(() => router.close());
     this.#meter?.stop();
   }
 }

@@ -48,7 +48,7 @@ export type { ConnectOptions } from './options.js';
 export type { ReadOutcome } from './reading/counts.js';
 export type { Health } from './routing/health-check.js';
 export type { RoutingOptions } from './routing/options.js';
-export type { RouteMember as Member, Topology } from './routing/router.js';
+export type { RouteMember as Member, Topology } from './routing/routes.js';
 export type { ScanOptions } from './scan/options.js';
 export type { FoundKey } from './scan/walk.js';
 export type { ClientOrUrl, ClientSource } from './source.js';

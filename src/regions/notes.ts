@@ -63,7 +63,7 @@ export class Notes implements Watcher {
     private readonly onNews: () => void,
     private readonly troubles: Troubles,
   ) {
-    Henge.fleetOf(cache).watches.add(this);
+    Henge.routerOf(cache).watches.add(this);
     this.#loops.run(
       () => this.#walk(),
       { ms: 0, failedMs: 4 * RETRY_MS },
@@ -74,7 +74,7 @@ export class Notes implements Watcher {
   close(): void {
     this.#loops.isClosed = true;
     this.#walkBell.ring();
-    Henge.fleetOf(this.cache).watches.remove(this);
+    Henge.routerOf(this.cache).watches.remove(this);
   }
 
   get hasMore(): boolean {
@@ -181,15 +181,15 @@ export class Notes implements Watcher {
   async #walk(): Promise<void> {
     if (this.#gapsWalked === this.#gaps) await this.#walkBell.wait(this.#isWhole ? WALK_EVERY_MS : 4 * RETRY_MS);
     if (this.#loops.isClosed) return;
-    const fleet = Henge.fleetOf(this.cache);
-    await fleet.known(DEADLINE_MS);
-    const [gaps, isWhole, beganAtMs, epoch] = [this.#gaps, this.#isWhole, nowMs(), fleet.topology?.epoch];
+    const router = Henge.routerOf(this.cache);
+    await router.known(DEADLINE_MS);
+    const [gaps, isWhole, beganAtMs, epoch] = [this.#gaps, this.#isWhole, nowMs(), router.topology?.epoch];
     await walkAll(this.cache, PREFIX, async (keys) => {
       while (this.#knownBytes >= KNOWN_BYTES_MAX && !this.#loops.isClosed) await sleep(WALK_PAUSE_MS_MIN);
       for (const key of keys) this.#add(key);
     });
     // In another epoch a note may have moved from a node that was not walked yet to one that was.
-    if (isWhole && this.#isWhole && fleet.topology?.epoch === epoch) this.#queue.push(beganAtMs);
+    if (isWhole && this.#isWhole && router.topology?.epoch === epoch) this.#queue.push(beganAtMs);
     if (isWhole) this.#gapsWalked = gaps;
     this.troubles.end('walk');
     this.onNews();

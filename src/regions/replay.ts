@@ -92,11 +92,11 @@ function remove({ vault: { cache, ack }, deadlineMs }: Attempt, key: Buffer): Pr
 }
 
 function invalidate({ vault: { cache }, deadlineMs }: Attempt, job: TagJob): Promise<void> {
-  const deadlineAt = Henge.fleetOf(cache).now + 2 * deadlineMs;
+  const deadlineAt = Henge.routerOf(cache).now + 2 * deadlineMs;
   return Henge.tagsOf(cache).invalidate({ ...job, isLocal: true }, () => deadlineAt);
 }
 
 function clear({ vault: { cache, ack }, deadlineMs }: Attempt, prefix: Buffer): Promise<unknown> {
   const flags = ackFlags(ack, 0) | RequestFlag.LOCAL | RequestFlag.REPLAYED;
-  return clearWithChunks(Henge.fleetOf(cache), { prefix, deadlineMs, signal: undefined, ackFlags: flags });
+  return clearWithChunks(Henge.routerOf(cache), { prefix, deadlineMs, signal: undefined, ackFlags: flags });
 }

@@ -53,14 +53,14 @@ export class Vault {
   ) {}
 
   get ack(): AckLevel {
-    return copiesOf(Henge.fleetOf(this.cache).topology) === 'enough' ? 'quorum' : 'one';
+    return copiesOf(Henge.routerOf(this.cache).topology) === 'enough' ? 'quorum' : 'one';
   }
 
   /** A value that a majority has, if there is one. `value` is undefined if it does not fit the schema. */
   async read<T>(key: Key, schema: z.ZodType<T>, isSure = true): Promise<Kept<T | undefined> | undefined> {
     // The level depends on the members.
-    const fleet = Henge.fleetOf(this.cache);
-    if (fleet.topology === undefined) await fleet.known(this.deadlineMs);
+    const router = Henge.routerOf(this.cache);
+    if (router.topology === undefined) await router.known(this.deadlineMs);
     const read = isSure && this.ack === 'quorum' ? 'quorum' : 'primary';
     const entry = await this.cache.getEntry(key, { read, uncounted: true, deadlineMs: this.deadlineMs });
     if (entry === undefined) return undefined;

@@ -5,9 +5,9 @@ import { DEADLINE_MS } from './vault.js';
 
 /** Walks all present nodes at once. `take` gets keys that it must copy to keep, and holds up their node's walk. */
 export async function walkAll(cache: Henge, prefix: Buffer, take: (keys: Buffer[]) => Promise<void>): Promise<void> {
-  const fleet = Henge.fleetOf(cache);
-  const walks = (await nodesOf(fleet, DEADLINE_MS)).map(async (node) => {
-    for await (const keys of wholeKeysOf(fleet, node, { prefix, deadlineMs: DEADLINE_MS, signal: undefined })) {
+  const router = Henge.routerOf(cache);
+  const walks = (await nodesOf(router, DEADLINE_MS)).map(async (node) => {
+    for await (const keys of wholeKeysOf(router, node, { prefix, deadlineMs: DEADLINE_MS, signal: undefined })) {
       await take(keys);
     }
   });

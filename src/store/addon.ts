@@ -380,7 +380,7 @@ export interface NativeWorker
   /** Makes a peer without Feature.CLEAR_MARKS drop these slots and get them again. False: there never was a clear. */
   resendAfterClears(nodeNumber: number, slots: SlotBits): boolean;
   /** Whether this is the live worker with the lowest place, which does the node's background work. */
-  isSteward(): boolean;
+  isMaintenanceWorker(): boolean;
 
   /** Closes all connections and gives the place back. Open regions are sealed. */
   close(): void;

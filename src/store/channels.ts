@@ -21,7 +21,7 @@ export interface NativeChannels {
   /** `isOld`: the node's release has no channels. */
   feedFailed(source: number, isOld: boolean): void;
   /** Opens a connection to the worker at this place, if sockets are served. -1: it could not be opened. */
-  dialSibling(place: number): number;
+  dialSibling(workerIndex: number): number;
   /** Without sockets: lets the other workers expect a feed from this one, or no longer. Returns its place. */
   showServing(isServing: boolean): number;
   /** As connect(false), for a feed that a sibling has opened. */

@@ -170,12 +170,12 @@ describe('on a node with users', () => {
   test('a full node tells which values and chunks it has evicted', async () => {
     await using root = await as('root');
     await root.set('film', LARGE);
-    const { opener, fleet } = Henge.partsOf(root);
+    const { resolver, router } = Henge.partsOf(root);
     const keys = keysOf('filler:', 600);
     for (const key of keys) {
       await root.set(key, LARGE.subarray(0, 100_000));
       // This keeps the head, but not the chunks.
-      await opener.wrapperOf({ key: 'film', flags: 0, deadlineAt: fleet.now + 30_000 });
+      await resolver.wrapperOf({ key: 'film', flags: 0, deadlineAt: router.now + 30_000 });
     }
     const states = new Set<string>();
     for (const key of keys) states.add((await root.explain(key)).state);

@@ -2,7 +2,7 @@
 // @module-tag slow
 import { expect, test, vi } from 'vitest';
 import { Henge } from '../../src/client/index.js';
-import { Routes } from '../../src/client/routing/router.js';
+import { Routes } from '../../src/client/routing/routes.js';
 import { countSlots } from '../../src/cluster/index.js';
 import { TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';

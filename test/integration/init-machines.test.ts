@@ -104,7 +104,7 @@ test.skipIf(!mayRun || !maySystemd || !hasEtcdctl)(
     const hosts = [1, 2, 3, 4, 5].map((last) => `10.0.0.${last}`);
     using folder = scratch();
     await using machines = await TestMachines.open(folder.path, environmentIn(folder.path), OWN, ...hosts);
-    await using running = new Fleet(machines);
+    await using running = new RequestRouter(machines);
     const operator = new Operator(machines, OWN);
 
     await running.boot(...hosts);
@@ -156,7 +156,7 @@ test.skipIf(!mayRun || !maySystemd)('the runbooks work as printed on the machine
   const names = ['a', 'b', 'c'] as const;
   using folder = scratch();
   await using machines = await TestMachines.open(folder.path, environmentIn(folder.path), OWN, ...Object.values(hosts));
-  await using running = new Fleet(machines);
+  await using running = new RequestRouter(machines);
   await running.boot(...Object.values(hosts));
   const operator = new Operator(machines, OWN);
   const on = (name: keyof typeof hosts, line = 'false') => `ssh root@${hosts[name]} '${line}'`;
@@ -214,7 +214,7 @@ test.skipIf(!mayRun || !maySystemd)('one node grows to three machines, and keeps
   const hosts = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
   using folder = scratch();
   await using machines = await TestMachines.open(folder.path, environmentIn(folder.path), OWN, ...hosts);
-  await using running = new Fleet(machines);
+  await using running = new RequestRouter(machines);
   await running.boot(...hosts);
   const first = running.at('10.0.0.1');
   const settings = 'name: a\nmemory: 64mb\narena: /var/lib/henge/arena\n';
@@ -270,7 +270,7 @@ test.skipIf(!mayRun)('copied folders run by hand, with IPv6 and a host name, and
 });
 
 /** Machines with systemd and etcd. The operator's `ssh` is a script that enters the namespaces of its destination. */
-class Fleet implements AsyncDisposable {
+class RequestRouter implements AsyncDisposable {
   readonly #systems = new Map<string, TestSystemd>();
 
   constructor(private readonly machines: TestMachines) {}

@@ -181,7 +181,7 @@ test('a call on a plain value takes one request, also if it is refused', async (
   await using cache = await connect();
   const subject = subjectOf(cache);
   const state = await KINDS.object(subject);
-  const issue = vi.spyOn(Henge.fleetOf(cache), 'issue');
+  const issue = vi.spyOn(Henge.routerOf(cache), 'issue');
   const names = ['has', 'ttl', 'touch', 'set ifAbsent', 'increment', 'append', 'set keepTtl', 'delete'];
   await check(subject, state, names, 'plain');
   expect(issue).toHaveBeenCalledTimes(names.length);
@@ -193,7 +193,7 @@ test.for([Encoding.FRESH_UNTIL, Encoding.TAGGED, Encoding.CHUNKED])(
     await using cache = await connect();
     for (const bytes of [0, 3, 7]) {
       const draft = rawDraft(Opcode.SET, 30_000, Buffer.alloc(bytes, 0xff));
-      await Henge.fleetOf(cache).issue(Object.assign(draft, { key: 'corrupt', encoding, extrasBytes: 8 }));
+      await Henge.routerOf(cache).issue(Object.assign(draft, { key: 'corrupt', encoding, extrasBytes: 8 }));
       expect(await cache.set('corrupt', 1, { ifAbsent: true })).toBeUndefined();
       expect([await cache.touch('corrupt', '1h'), await cache.delete('corrupt')]).toEqual([true, true]);
     }

@@ -5,7 +5,7 @@ import { afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from
 import { scratch } from '../../rig/folders.js';
 import type { ConnectOptions, Henge } from '../../src/client/index.js';
 import { Pace } from '../../src/client/locks/pace.js';
-import { Fleet } from '../../src/client/routing/fleet.js';
+import { RequestRouter } from '../../src/client/routing/request-router.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { type Build, LATER_RELEASES, TODAY } from '../support/releases/builds.js';
@@ -47,9 +47,9 @@ function sleepForEver(): void {
 
 /** Ends a client as a crash does: it gives up neither its locks nor its places. */
 async function crash(client: Henge): Promise<void> {
-  using topology = vi.spyOn(Fleet.prototype, 'fetchTopology');
+  using topology = vi.spyOn(RequestRouter.prototype, 'fetchTopology');
   await client.topology();
-  (topology.mock.contexts[0] as Fleet).close();
+  (topology.mock.contexts[0] as RequestRouter).close();
 }
 
 async function passesOnInOrder(holder: Henge, waiters: readonly Henge[]): Promise<void> {
@@ -71,7 +71,7 @@ test('waiting for 3,000 locks takes less than a request a second for each', { ti
   const locks = await Promise.all(all.map((name) => holder.lock(name, { ttl: HOUR_MS })));
   const waits = all.map((name) => standby.withLock(name, () => undefined, { wait: HOUR_MS }));
   await hasWaiters(holder, all.at(-1) as string, 1);
-  const issue = vi.spyOn(Fleet.prototype, 'issue');
+  const issue = vi.spyOn(RequestRouter.prototype, 'issue');
   const requestsInSecond = async (): Promise<number> => {
     issue.mockClear();
     await sleep(1_000);

@@ -9,7 +9,7 @@ import { scratch } from '../../rig/folders.js';
 import { MAIN } from '../../rig/paths.js';
 import { type ConnectOptions, Henge } from '../../src/client/index.js';
 import { lockKeyOf } from '../../src/client/locks/store.js';
-import { Fleet } from '../../src/client/routing/fleet.js';
+import { RequestRouter } from '../../src/client/routing/request-router.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { type HeldLock, HengeError } from '../../src/index.js';
 import { Opcode } from '../../src/protocol/index.js';
@@ -82,7 +82,7 @@ describe('on a single default node', () => {
       waits.push(client.withLock('queue', () => order.push(at), { wait: '60s' }));
       await hasWaiters(holder, 'queue', at + 1);
     }
-    using issue = vi.spyOn(Fleet.prototype, 'issue');
+    using issue = vi.spyOn(RequestRouter.prototype, 'issue');
     const beganAt = performance.now();
     await lock.release();
     await Promise.all([...waits, holder.withLock('queue', () => order.push(100))]);
@@ -116,16 +116,16 @@ describe('on a single default node', () => {
 
   test('an acquisition whose answer is lost is found out, or else released', async () => {
     const [client, other] = await pair();
-    const { issue } = Fleet.prototype;
+    const { issue } = RequestRouter.prototype;
     let losses = 0;
-    using spy = vi.spyOn(Fleet.prototype, 'issue').mockImplementation(function (this: Fleet, draft) {
+    using spy = vi.spyOn(RequestRouter.prototype, 'issue').mockImplementation(function (this: RequestRouter, draft) {
       const isWrite = draft.opcode === Opcode.LOCK || draft.opcode === Opcode.SET;
       const isLost = isWrite && draft.key === lockKeyOf('doubt') && losses-- > 0;
       const lost = new HengeError('CONNECTION_LOST', 'lost', { maybeApplied: true });
       return issue.call(this, draft).then((result) => (isLost ? Promise.reject(lost) : result));
     });
     // With one node, a client whose connection has just broken has no other.
-    using _cutOff = vi.spyOn(Fleet.prototype, 'isCutOff', 'get').mockReturnValue(true);
+    using _cutOff = vi.spyOn(RequestRouter.prototype, 'isCutOff', 'get').mockReturnValue(true);
     for (const wait of ['10s', 0] as const) {
       losses = 1;
       expect(await client.withLock('doubt', () => 'held', { ttl: '1h', wait })).toBe('held');
@@ -260,9 +260,9 @@ test('a lock outlasts the death of its leader, and is lost with its quorum', { t
   await cluster.isInSync();
   const options = { deadlineMs: 1_000 };
   const [holder, other] = await Promise.all([connect(cluster.seeds, options), connect(cluster.seeds, options)]);
-  using issue = vi.spyOn(Fleet.prototype, 'issue');
+  using issue = vi.spyOn(RequestRouter.prototype, 'issue');
   const first = await holder.lock('job');
-  const leader = (issue.mock.contexts[0] as Fleet).leaderOf(lockKeyOf('job')) as string;
+  const leader = (issue.mock.contexts[0] as RequestRouter).leaderOf(lockKeyOf('job')) as string;
   const waiting = other.lock('job', { ttl: '2s', wait: '60s' });
   await hasWaiters(holder, 'job', 1);
 

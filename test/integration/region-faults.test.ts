@@ -231,7 +231,7 @@ test('with one copy, a node that returns empty before its failover is a gap', SL
   // The loss of the log would be a gap too.
   const { members } = await origin.cache.topology();
   const { relay } = await origin.status();
-  const ownerOfHead = Henge.fleetOf(origin.cache).leaderOf(HEAD_KEY);
+  const ownerOfHead = Henge.routerOf(origin.cache).leaderOf(HEAD_KEY);
   const { name } = members.find((one) => ![relay, ownerOfHead].includes(one.name)) as Member;
   await origin.cluster.node(name)[Symbol.asyncDispose]();
   await origin.cluster.startNode(name);

@@ -5,7 +5,7 @@
  * behaviour with `disturb`.
  */
 
-import { parseTopology, Routes } from '../../src/client/routing/router.js';
+import { parseTopology, Routes } from '../../src/client/routing/routes.js';
 import { Opcode, RequestFlag, type RequestFrame, Status } from '../../src/protocol/index.js';
 import { slotOf } from '../../src/ring/index.js';
 import { type Interception, ReferenceServer, type TopologyOverlay, topologyOf } from './client-server.js';

@@ -151,7 +151,7 @@ export class CopyWorker {
         node.report = report;
       },
       handedOver: () => {},
-      wakeSteward: () => {},
+      wakeMaintenanceWorker: () => {},
       learned: () => {},
       log: (event, details) => node.events.push({ event, details }),
     });

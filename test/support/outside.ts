@@ -3,7 +3,7 @@
 import type { FaultProxy } from '../../rig/network/index.js';
 import { endpointOf } from '../../src/client/base/address.js';
 import type { Dial } from '../../src/client/connection/secure.js';
-import { Fleet } from '../../src/client/routing/fleet.js';
+import { RequestRouter } from '../../src/client/routing/request-router.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 
 /** A client whose connections to an address end up at `routeOf(address)`. */
@@ -11,7 +11,7 @@ export function clientOutside(routeOf: (address: string) => string, options: Con
   return new Henge(options, (settings, events) => {
     const dial: Dial = (to) =>
       settings.dial('port' in to ? { ...to, ...endpointOf(routeOf(`${to.host}:${to.port}`)) } : to);
-    return new Fleet({ ...settings, dial }, events, () => Math.floor(performance.now()), Math.random);
+    return new RequestRouter({ ...settings, dial }, events, () => Math.floor(performance.now()), Math.random);
   });
 }
 

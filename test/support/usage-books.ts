@@ -119,7 +119,7 @@ export class UsageBooks {
     const present = new Set<unknown>();
     // An invalidated value still takes memory, though `scan` leaves it out.
     const walk = { prefix: '', skipped: 0, deadlineMs: 30_000, signal: undefined, values: false };
-    for await (const keys of scanAll(Henge.fleetOf(this.clients.cache), { ...walk, hasValue: async () => true })) {
+    for await (const keys of scanAll(Henge.routerOf(this.clients.cache), { ...walk, hasValue: async () => true })) {
       for (const key of keys) present.add(key);
     }
     return this.#accounts.flatMap(({ prefix, key, bytes, causes, reads }) => {

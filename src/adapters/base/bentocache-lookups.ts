@@ -6,7 +6,7 @@
  * if bentocache did not use the value. Older versions have no channel: all their reads count, except those of markers.
  */
 import { subscribe } from 'node:diagnostics_channel';
-import type { Shelf } from './shelf.js';
+import type { LibraryItems } from './library-items.js';
 
 const CHANNEL = 'tracing:bentocache.cache.operation';
 const MARKER_PREFIX = '___bc:t:';
@@ -21,7 +21,7 @@ interface Operation {
 }
 
 interface Hit {
-  readonly shelf: Shelf;
+  readonly libraryItems: LibraryItems;
   readonly key: string;
   readonly value: string;
   readonly readAt: number;
@@ -43,14 +43,14 @@ export class Lookups {
   }
 
   /** `prefix` and `key` make the key as bentocache names it. */
-  async read(shelf: Shelf, prefix: string, key: string): Promise<string | undefined> {
-    if (key.startsWith(MARKER_PREFIX)) return shelf.getUncounted(key);
+  async read(libraryItems: LibraryItems, prefix: string, key: string): Promise<string | undefined> {
+    if (key.startsWith(MARKER_PREFIX)) return libraryItems.getUncounted(key);
     const [lookup] = unread.get(nameOf(prefix + key)) ?? [];
-    if (lookup === undefined) return this.#isTraced ? shelf.getUncounted(key) : shelf.get(key);
+    if (lookup === undefined) return this.#isTraced ? libraryItems.getUncounted(key) : libraryItems.get(key);
     this.#isTraced = true;
     forget(lookup);
-    const value = await shelf.get<string>(key);
-    if (value !== undefined) hits.set(lookup, { shelf, key, value, readAt: Date.now() });
+    const value = await libraryItems.get<string>(key);
+    if (value !== undefined) hits.set(lookup, { libraryItems, key, value, readAt: Date.now() });
     return value;
   }
 }
@@ -79,5 +79,5 @@ function end(lookup: Operation): void {
   if (hit === undefined || lookup.hit) return;
   // The entry's own field follows its value.
   const expiresAt = [...String(hit.value).matchAll(/"logicalExpiration":(\d+)/g)].at(-1)?.[1];
-  hit.shelf.reportMiss(hit.key, Number(expiresAt) <= hit.readAt ? 'expired' : 'invalidated');
+  hit.libraryItems.reportMiss(hit.key, Number(expiresAt) <= hit.readAt ? 'expired' : 'invalidated');
 }

@@ -160,7 +160,7 @@ function layoutsOf(namespace: string): string[] {
   ];
 }
 
-/** As `namespaceOf` in src/adapters/base/shelf.ts. */
+/** As `namespaceOf` in src/adapters/base/library-items.ts. */
 const keyvPrefixOf = (namespace: string): string =>
   namespace === '' || namespace === 'keyv' ? 'keyv:' : `keyv/${namespace.replace(/[%:]/g, encodeURIComponent)}:`;
 

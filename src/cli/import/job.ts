@@ -80,9 +80,9 @@ export async function runImport(access: Access, options: ImportOptions): Promise
 
 async function importInto(cluster: Henge, access: Access, options: ImportOptions): Promise<void> {
   const { dryRun: isDryRun = false, purgeConflicts: isPurging = false, retryFor: retryMs } = options;
-  const fleet = Henge.fleetOf(cluster);
+  const router = Henge.routerOf(cluster);
   const [room, membersMax] = await Promise.all([Room.of(cluster), membersMaxIn(cluster)]);
-  const named = fleet.topology?.members.map(({ name }) => fleet.linkNamed(name)?.clusterId).find(Boolean);
+  const named = router.topology?.members.map(({ name }) => router.linkNamed(name)?.clusterId).find(Boolean);
   // The oldest nodes name no cluster.
   const clusterId = named ?? createHash('sha256').update(options.seeds).digest('hex').slice(0, 16);
   const ledger = new Ledger();
@@ -92,7 +92,7 @@ async function importInto(cluster: Henge, access: Access, options: ImportOptions
   using _open = journal;
   journal.load();
   const wasEmpty = (ledger.size > 0 || state.warning !== undefined) && (await room.isEmpty());
-  const target = new Target(fleet, Math.max(options.deadline, DEADLINE_MS_MIN));
+  const target = new Target(router, Math.max(options.deadline, DEADLINE_MS_MIN));
   const isAnew = wasEmpty && !isPurging && ledger.size > 0 && (await wasEmptied(ledger, target));
   const startOver = options.startOver ? 'all' : isAnew ? 'ordinary' : 'none';
   const [losses, sessions] = [new Losses(cluster), new Sessions(cluster)];
@@ -117,7 +117,7 @@ async function importInto(cluster: Henge, access: Access, options: ImportOptions
       writer: new Writer({ ...shared, journal, losses, sessions, startOver, isPurging }),
       sweep: isPurging ? new Sweep({ ...shared, cluster, startedAt: journal.startedAt }) : undefined,
       membersMax: target.hasOldNode ? 0 : membersMax,
-      valueBytesMax: fleet.valueBytesMax ?? Limit.VALUE_BYTES_DEFAULT,
+      valueBytesMax: router.valueBytesMax ?? Limit.VALUE_BYTES_DEFAULT,
       epoch,
     },
     startOver === 'ordinary' ? STARTING_OVER : wasEmpty ? undefined : state.warning,

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HengeError } from '../../client/base/errors.js';
 import { Draft, ReadFlag, ResultKind } from '../../client/calls/call.js';
 import { putTtl, putVersion, TTL_AT } from '../../client/calls/extras.js';
-import type { Fleet } from '../../client/routing/fleet.js';
+import type { RequestRouter } from '../../client/routing/request-router.js';
 import {
   Feature,
   Hint,
@@ -53,17 +53,17 @@ export class Target {
   readonly #draft = new Draft();
 
   constructor(
-    private readonly fleet: Pick<Fleet, 'issue' | 'topology' | 'linkNamed'>,
+    private readonly router: Pick<RequestRouter, 'issue' | 'topology' | 'linkNamed'>,
     readonly deadlineMs: number,
   ) {}
 
   get epoch(): number {
-    return this.fleet.topology?.epoch ?? 0;
+    return this.router.topology?.epoch ?? 0;
   }
 
   /** Whether a node lacks blank tokens. Sorted sets came with the same release. */
   get hasOldNode(): boolean {
-    const features = this.fleet.topology?.members.map(({ name }) => this.fleet.linkNamed(name)?.features) ?? [];
+    const features = this.router.topology?.members.map(({ name }) => this.router.linkNamed(name)?.features) ?? [];
     return features.some((bits) => bits !== undefined && (bits & Feature.IMPORT_WRITES) === 0);
   }
 
@@ -130,7 +130,7 @@ export class Target {
   }
 
   #send(draft: Draft): Promise<ResponseFrame> {
-    return this.fleet.issue(draft) as Promise<ResponseFrame>;
+    return this.router.issue(draft) as Promise<ResponseFrame>;
   }
 }
 

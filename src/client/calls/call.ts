@@ -86,7 +86,7 @@ export interface Reading {
   readonly deadlineAt: number;
 }
 
-/** Makes the result of a read whose value cannot be decoded in the read buffer (reading/opener.ts). */
+/** Makes the result of a read whose value cannot be decoded in the read buffer (reading/value-resolver.ts). */
 export interface Decoder {
   /** Whether such a value takes further requests, or runs the caller's code. */
   opens(encoding: number, resultKind: ResultKind): boolean;
@@ -94,7 +94,7 @@ export interface Decoder {
 }
 
 /** Makes the result of a write whose response does not decide it (writing/writes.ts). */
-export interface Sequel {
+export interface FollowUp {
   isNeeded(call: Call, status: number, hints: number, encoding: number): boolean;
   /** The response begins at `at`, and its bytes are reused afterwards. */
   run(call: Call, bytes: Buffer, at: number): Promise<unknown>;
@@ -155,7 +155,7 @@ export class Draft {
   /** Bytes, a string (as UTF-8), a safe integer or a bigint (as i64); undefined: none. */
   value: Uint8Array | string | number | bigint | undefined = undefined;
   decoder: Decoder | undefined = undefined;
-  sequel: Sequel | undefined = undefined;
+  followUp: FollowUp | undefined = undefined;
   /** False: a replica must not answer while the leader can. */
   mayHedge = true;
   /** The first marks of its call. */
@@ -180,7 +180,7 @@ export function copyOfDraft(draft: Draft): Draft {
   copy.extrasBytes = draft.extrasBytes;
   copy.encoding = draft.encoding;
   copy.decoder = draft.decoder;
-  copy.sequel = draft.sequel;
+  copy.followUp = draft.followUp;
   copy.mayHedge = draft.mayHedge;
   copy.marks = draft.marks;
   copy.bulk = draft.bulk;
@@ -280,7 +280,7 @@ export class Call {
   declare readonly resultKind: ResultKind;
   declare readonly opcode: number;
   declare readonly decoder: Decoder | undefined;
-  declare readonly sequel: Sequel | undefined;
+  declare readonly followUp: FollowUp | undefined;
   /** Milliseconds on the client's clock. */
   declare deadlineAt: number;
   declare chunk: Chunk;
@@ -288,7 +288,7 @@ export class Call {
   declare private reject: Reject;
 
   constructor(
-    request: Pick<Draft, 'resultKind' | 'opcode' | 'decoder' | 'marks'> & Partial<Pick<Draft, 'sequel' | 'tracker'>>,
+    request: Pick<Draft, 'resultKind' | 'opcode' | 'decoder' | 'marks'> & Partial<Pick<Draft, 'followUp' | 'tracker'>>,
     deadlineAt: number,
     chunk: Chunk,
     resolve: Resolve,
@@ -301,7 +301,7 @@ export class Call {
     this.resultKind = request.resultKind;
     this.opcode = request.opcode;
     this.decoder = request.decoder;
-    this.sequel = request.sequel;
+    this.followUp = request.followUp;
     this.marks = request.marks;
     this.tracker = request.tracker;
     request.tracker?.attach(this);

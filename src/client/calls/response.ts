@@ -105,9 +105,9 @@ function readResult(call: Call, bytes: Buffer, at: number, end: number, deadline
   const valueAt = at + RESPONSE_HEADER_BYTES + (bytes[at + 7] as number);
   if (valueAt > end) throw new HengeError('PROTOCOL', `an answer's extras are longer than its ${end - at} bytes`);
   if (
-    call.sequel?.isNeeded(call, bytes[at + 4] as number, bytes[at + 5] as number, bytes[at + ENCODING_AT] as number)
+    call.followUp?.isNeeded(call, bytes[at + 4] as number, bytes[at + 5] as number, bytes[at + ENCODING_AT] as number)
   ) {
-    return call.sequel.run(call, bytes, at);
+    return call.followUp.run(call, bytes, at);
   }
   if (bytes[at + 4] === Status.OK) {
     if (call.decoder?.opens(bytes[at + ENCODING_AT] as number, call.resultKind) && OPENED.has(call.resultKind)) {

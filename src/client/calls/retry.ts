@@ -53,7 +53,7 @@ export class Budget {
  * - `short`: the leader cannot answer, and too few replicas can.
  * - `late`: the node did not run the request in time, because this process was slow to read the answers before it.
  */
-export type MishapKind =
+export type RetryReasonKind =
   | 'moved'
   | 'handed'
   | 'behind'
@@ -66,14 +66,14 @@ export type MishapKind =
   | 'late';
 
 /** The kind of a refusal whose status says it all. */
-export function mishapOf(status: number): MishapKind {
+export function retryReasonOf(status: number): RetryReasonKind {
   if (status === Status.IN_DOUBT) return 'lost';
   if (status === Status.NOT_IN_SYNC) return 'notInSync';
   return status === Status.EXPIRED ? 'late' : 'busy';
 }
 
-export interface Mishap {
-  readonly kind: MishapKind;
+export interface RetryReason {
+  readonly kind: RetryReasonKind;
   readonly isWrite: boolean;
   /** How often the request has been sent again already. */
   readonly attempts: number;
@@ -102,13 +102,13 @@ const SEALED_ATTEMPTS_MAX = 6;
 const RETRY_MS_LEFT_MIN = 10;
 
 /** The pause in milliseconds before a request is sent again; undefined if it fails instead. */
-export function retryAfter(mishap: Mishap, budget: Budget, random: () => number): number | undefined {
-  const { kind, isWrite, attempts, msLeft } = mishap;
+export function retryAfter(reason: RetryReason, budget: Budget, random: () => number): number | undefined {
+  const { kind, isWrite, attempts, msLeft } = reason;
   if (kind === 'lost' && isWrite) return undefined;
   const delayMs = delayAfter(kind, attempts, random);
   const needsMargin = isPassing(kind) || (attempts > 0 && !isFree(kind, attempts));
   if (delayMs + (needsMargin ? RETRY_MS_LEFT_MIN : 0) >= msLeft) return undefined;
-  if (isPassing(kind)) return stretched(delayMs, mishap);
+  if (isPassing(kind)) return stretched(delayMs, reason);
   return isFree(kind, attempts) || budget.spend() ? delayMs : undefined;
 }
 
@@ -122,18 +122,18 @@ const STRETCH_MAX = 20;
  * In a long outage the retries of thousands of requests would take all of the app's processor time. So their pauses
  * grow with the time waited, up to half of the time left.
  */
-function stretched(delayMs: number, { waiting = 0, attempts, msLeft }: Mishap): number {
+function stretched(delayMs: number, { waiting = 0, attempts, msLeft }: RetryReason): number {
   const factor = Math.min(waiting / CROWD, STRETCH_GROWTH ** (attempts - USUAL_ATTEMPTS), STRETCH_MAX);
   return Math.max(delayMs, Math.floor(Math.min(delayMs * factor, msLeft / 2)));
 }
 
-function isFree(kind: MishapKind, attempts: number): boolean {
+function isFree(kind: RetryReasonKind, attempts: number): boolean {
   if (kind === 'notInSync' || kind === 'handed' || kind === 'lost') return true;
   return kind !== 'busy' && attempts === 0;
 }
 
 /** These states end by themselves: when nodes have finished a change of epoch or a hand-over, or answers were read. */
-const isPassing = (kind: MishapKind): boolean =>
+const isPassing = (kind: RetryReasonKind): boolean =>
   kind === 'notReady' || kind === 'sealed' || kind === 'behind' || kind === 'short' || kind === 'late';
 
 /**
@@ -145,10 +145,10 @@ export const isBehind = (epochNamed: number, epochKnown: number, attempts: numbe
   epochNamed !== 0 && (epochNamed < epochKnown || (epochNamed > epochKnown && attempts > 0));
 
 /** Why a node answered NOT_READY to a request with that many retries. `isChanging`: the list of members is changing. */
-export const whyNotReady = (isChanging: boolean, attempts: number): MishapKind =>
+export const whyNotReady = (isChanging: boolean, attempts: number): RetryReasonKind =>
   isChanging && attempts < SEALED_ATTEMPTS_MAX ? 'sealed' : 'notReady';
 
-function delayAfter(kind: MishapKind, attempts: number, random: () => number): number {
+function delayAfter(kind: RetryReasonKind, attempts: number, random: () => number): number {
   switch (kind) {
     case 'notReady':
     case 'behind':

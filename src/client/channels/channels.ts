@@ -14,7 +14,7 @@ import { backgroundOf, resultOf } from '../base/background.js';
 import { closedError, HengeError, wrongArgument } from '../base/errors.js';
 import { type CallOptions, deadlineOf } from '../calls/options.js';
 import { type Encoded, encodeValue, type ValueSettings } from '../codec/codec.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import type { ChannelTarget, SubscribeOptions } from './options.js';
 import { Inbox } from './subscription.js';
 import { type Topic, Topics } from './topics.js';
@@ -47,7 +47,7 @@ export class Channels {
   readonly #topics: Topics;
 
   constructor(
-    private readonly fleet: Pick<Fleet, 'isClosing'>,
+    private readonly router: Pick<RequestRouter, 'isClosing'>,
     private readonly settings: ValueSettings & Pick<CallOptions, 'waitUntil'> & { readonly publishDeadlineMs: number },
     makeCarrier: (topics: Topics) => Carrier,
   ) {
@@ -85,7 +85,7 @@ export class Channels {
     const kind = isPrefix ? ListenKind.PREFIX : ListenKind.CHANNEL;
     const name = nameOf(namespace, isPrefix ? target.prefix : target, kind);
     const inbox = new Inbox<T>(this.#topics.shared, isPrefix ? undefined : target, Buffer.byteLength(namespace));
-    if (this.fleet.isClosing) inbox.end(closedError());
+    if (this.router.isClosing) inbox.end(closedError());
     else if (options.signal?.aborted) inbox.close();
     else this.#topics.add(inbox, kind, name.toString('latin1'), options.signal);
     return inbox;

@@ -10,14 +10,14 @@ import { reconnectDelayMs } from '../calls/retry.js';
 import type { Connection } from '../connection/connection.js';
 import type { Welcome } from '../connection/credentials.js';
 import type { NodeLink } from '../connection/link.js';
-import type { Fleet } from '../routing/fleet.js';
-import type { FleetSettings } from '../routing/options.js';
-import type { RouteMember, Topology } from '../routing/router.js';
+import type { RouterSettings } from '../routing/options.js';
+import type { RequestRouter } from '../routing/request-router.js';
+import type { RouteMember, Topology } from '../routing/routes.js';
 import { Line } from './line.js';
 
 export interface Cluster {
-  readonly fleet: Pick<Fleet, 'topology' | 'linkNamed' | 'isCutOff' | 'isSlow'>;
-  readonly settings: FleetSettings;
+  readonly router: Pick<RequestRouter, 'topology' | 'linkNamed' | 'isCutOff' | 'isSlow'>;
+  readonly settings: RouterSettings;
   readonly random: () => number;
 }
 
@@ -72,7 +72,7 @@ export class Dialer {
 
   /** Whether the line's node stops, is being drained, is demoted, or is no member. */
   isLeaving({ welcome }: Line): boolean {
-    return this.cluster.fleet.topology !== undefined && !this.#suits(welcome.nodeName, true);
+    return this.cluster.router.topology !== undefined && !this.#suits(welcome.nodeName, true);
   }
 
   /** Begins an attempt if the owner wants a line and none is under way. */
@@ -97,7 +97,7 @@ export class Dialer {
   }
 
   #suits(nodeName: string, mustStay: boolean): boolean {
-    const { topology } = this.cluster.fleet;
+    const { topology } = this.cluster.router;
     const member = topology?.members.find(({ name }) => name === nodeName);
     if (topology === undefined || member === undefined) return false;
     if (!mustStay) return isPresent(member);
@@ -107,18 +107,18 @@ export class Dialer {
   /** Whether a line can go straight to a member that is not demoted. A seed may lead to the same node every time. */
   #hasChoice(topology: Topology): boolean {
     return topology.members.some((member) => {
-      const link = this.cluster.fleet.linkNamed(member.name);
+      const link = this.cluster.router.linkNamed(member.name);
       return !member.isDemoted && isStaying(member, topology) && link?.isUp && !link.forwarding.isThroughSeeds;
     });
   }
 
   #choose(): NodeLink | undefined {
-    const { fleet, settings } = this.cluster;
-    const { topology } = fleet;
+    const { router, settings } = this.cluster;
+    const { topology } = router;
     if (topology === undefined) return undefined;
     const mustStay = this.events.wants() === 'better';
     const members = topology.members.flatMap((member) => {
-      const link = fleet.linkNamed(member.name);
+      const link = router.linkNamed(member.name);
       return link === undefined ? [] : [{ member, link }];
     });
     // A new client has reached only its seed. Choosing at once would bring all clients to that node.
@@ -126,7 +126,7 @@ export class Dialer {
     const isConnecting = members.some(({ link }) => link.greetings === 0 && !link.isDoubtful);
     if (isConnecting && performance.now() - this.#firstLookAt < settings.suspectAfterMs) return undefined;
     const able = members.filter(({ link }) => link.forwarding.isThroughSeeds || hasChannels(link.features));
-    if (able.length === 0 && !isConnecting && !fleet.isCutOff) this.events.unsupported(unsupportedError());
+    if (able.length === 0 && !isConnecting && !router.isCutOff) this.events.unsupported(unsupportedError());
     const choices = able
       .filter(({ member, link }) => link.isUp && this.#suits(member.name, mustStay))
       .map(({ member, link }) => ({ link, cost: this.#costOf(member, link, topology) }));
@@ -134,12 +134,12 @@ export class Dialer {
   }
 
   #costOf(member: RouteMember, link: NodeLink, topology: Topology): number {
-    const { fleet, settings, random } = this.cluster;
+    const { router, settings, random } = this.cluster;
     const hasFailed = this.#failed?.name === member.name && performance.now() - this.#failed.at < SHUN_MS;
     return (
       (hasFailed ? FAILED_COST : 0) +
       (link.isDoubtful ? DOUBTFUL_COST : 0) +
-      (fleet.isSlow(member.name) ? SLOW_COST : 0) +
+      (router.isSlow(member.name) ? SLOW_COST : 0) +
       (member.isJoining || !isStaying(member, topology) ? CHANGING_COST : 0) +
       (settings.zone !== undefined && member.zone !== settings.zone ? OTHER_ZONE_COST : 0) +
       random()

@@ -92,7 +92,7 @@ export class Publisher {
   }
 
   look(error?: HengeError): void {
-    if (!this.cluster.fleet.isCutOff) this.#cutOff = undefined;
+    if (!this.cluster.router.isCutOff) this.#cutOff = undefined;
     else if (error !== undefined) this.#cutOff = { at: this.#cutOff?.at ?? performance.now(), error };
     this.#dialer.look();
   }

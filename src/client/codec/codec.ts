@@ -42,7 +42,7 @@ export interface Freshness {
   readonly isStale?: boolean;
 }
 
-/** Whether a value takes further requests before it can be decoded (opener.ts). */
+/** Whether a value takes further requests before it can be decoded (value-resolver.ts). */
 export const isWrapped = (encoding: number): boolean => encoding === Encoding.TAGGED || encoding === Encoding.CHUNKED;
 
 /** Whether an item may be no value to callers although a node has it: its tags, chunks or time decide. */

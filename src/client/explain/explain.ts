@@ -10,8 +10,8 @@ import { escapeBraces } from '../base/braces.js';
 import { closedError, HengeError } from '../base/errors.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
 import { type CallDefaults, type CallOptions, deadlineOf } from '../calls/options.js';
-import type { Fleet } from '../routing/fleet.js';
-import { Routes } from '../routing/router.js';
+import type { RequestRouter } from '../routing/request-router.js';
+import { Routes } from '../routing/routes.js';
 import { absenceOf, decidingCopy } from './evidence.js';
 import type { ExplainedCopy, Explanation } from './explanation.js';
 import { Inquiry, type NodeFacts } from './inquiry.js';
@@ -22,12 +22,12 @@ const LOOKS_MAX = 3;
 /** A node refuses a connection's further questions while many are open, so explanations take turns. */
 const LANES_MAX = 8;
 /** The end of the last explanation in each lane of a client. */
-const LANES = new WeakMap<Fleet, Promise<unknown>[]>();
+const LANES = new WeakMap<RequestRouter, Promise<unknown>[]>();
 
 type Look = Omit<Explanation, 'key' | 'keyBase64'>;
 
 interface Space {
-  readonly parts: { readonly fleet: Fleet; readonly settings: CallDefaults & { readonly hashTags: boolean } };
+  readonly parts: { readonly router: RequestRouter; readonly settings: CallDefaults & { readonly hashTags: boolean } };
   readonly prefix: string;
 }
 
@@ -39,22 +39,22 @@ export async function explain({ parts, prefix }: Space, given: Key, options?: Ca
   const deadlineMs = deadlineOf(options, parts.settings.deadlineMs);
   const signal = options?.signal;
   if (signal?.aborted) throw abortError(signal);
-  if (parts.fleet.isClosing) throw closedError();
-  const lanes = LANES.get(parts.fleet) ?? [];
+  if (parts.router.isClosing) throw closedError();
+  const lanes = LANES.get(parts.router) ?? [];
   const earlier = lanes.length < LANES_MAX ? undefined : lanes.shift();
   const explained = Promise.resolve(earlier).then(async () => ({
     key: own.toString(),
     ...(!isUtf8(own) && { keyBase64: own.toString('base64') }),
-    ...(await lookUntilSteady(parts.fleet, key, deadlineMs)),
+    ...(await lookUntilSteady(parts.router, key, deadlineMs)),
   }));
-  LANES.set(parts.fleet, [...lanes, Promise.allSettled([explained])]);
+  LANES.set(parts.router, [...lanes, Promise.allSettled([explained])]);
   return signal === undefined ? explained : abortable(explained, signal);
 }
 
 /** A write deletes the chunks of the value that it replaces. They count as lost only if their head is still there. */
-async function lookUntilSteady(fleet: Fleet, key: Buffer, deadlineMs: number): Promise<Look> {
-  await fleet.known(deadlineMs);
-  const inquiry = new Inquiry(fleet, fleet.topology ?? (await fleet.fetchTopology()), deadlineMs);
+async function lookUntilSteady(router: RequestRouter, key: Buffer, deadlineMs: number): Promise<Look> {
+  await router.known(deadlineMs);
+  const inquiry = new Inquiry(router, router.topology ?? (await router.fetchTopology()), deadlineMs);
   let before: Look | undefined;
   for (let looks = 0; looks < LOOKS_MAX; looks++) {
     const found = await look(inquiry, key);

@@ -7,8 +7,8 @@ import { EXPLAINED_KEYS_MAX, type KeyFacts, Opcode, type ResponseFrame } from '.
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { rawDraft } from '../calls/call.js';
-import type { Fleet } from '../routing/fleet.js';
-import type { Topology } from '../routing/router.js';
+import type { RequestRouter } from '../routing/request-router.js';
+import type { Topology } from '../routing/routes.js';
 
 /** A busy node refuses questions of more than 4 KiB, so only a single key makes a longer one. */
 const QUESTION_BYTES_MAX = 3_800;
@@ -28,7 +28,7 @@ export class Inquiry {
   readonly silences = new Map<string, Silence>();
 
   constructor(
-    private readonly fleet: Fleet,
+    private readonly router: RequestRouter,
     readonly topology: Topology,
     private readonly deadlineMs: number,
   ) {
@@ -50,7 +50,7 @@ export class Inquiry {
   async #askNode(node: string, keys: readonly string[]): Promise<NodeFacts[]> {
     const draft = rawDraft(Opcode.OPERATE, this.deadlineMs, Buffer.from(JSON.stringify({ kind: 'explain', keys })));
     try {
-      const response = (await this.fleet.issueTo(node, draft)) as ResponseFrame;
+      const response = (await this.router.issueTo(node, draft)) as ResponseFrame;
       return (JSON.parse(response.value.toString()) as KeyFacts[]).map((facts) => ({ ...facts, node }));
     } catch (error) {
       if (!(error instanceof HengeError) || error.code === 'CLOSED') throw error;

@@ -68,7 +68,7 @@ export class Keyspace<V = unknown> {
 
   /** Hot path of every call: one flag, and one look at the channel. */
   get #calls(): Commands {
-    if (this.#parts.fleet.isClosing) return CLOSED;
+    if (this.#parts.router.isClosing) return CLOSED;
     if (!commandChannel.hasSubscribers) return this.#operations;
     this.#traced ??= traced(this.#operations, this.#client);
     return this.#traced;

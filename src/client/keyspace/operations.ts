@@ -55,10 +55,10 @@ import { fullNameOf, type HeldLock, type Lock, type LockHolder, type LockOptions
 import { isForNear, type Near } from '../near/near.js';
 import type { Steps } from '../order/waiter.js';
 import type { ReadNote } from '../reading/counts.js';
-import { WRAPPER_ONLY } from '../reading/opener.js';
 import { Reads } from '../reading/reads.js';
+import { WRAPPER_ONLY } from '../reading/value-resolver.js';
 import { Requests } from '../requests/requests.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import { clearWithChunks, markMsOf } from '../scan/clear.js';
 import { SCAN_OPTIONS, type ScanOptions } from '../scan/options.js';
 import { type FoundKey, pairsOf, scanAll, skipHash } from '../scan/walk.js';
@@ -97,7 +97,7 @@ export type KeyOperations = Pick<Operations, keyof Operations>;
 
 export class Operations {
   readonly #parts: Parts;
-  readonly #fleet: Fleet;
+  readonly #router: RequestRouter;
   readonly #settings: Parts['settings'];
   readonly #flights: Flights;
   readonly #prefix: string;
@@ -110,7 +110,7 @@ export class Operations {
 
   constructor(parts: Parts, prefix: string, areSteps = false) {
     this.#parts = parts;
-    this.#fleet = parts.fleet;
+    this.#router = parts.router;
     this.#settings = parts.settings;
     this.#flights = parts.flights;
     this.#prefix = prefix;
@@ -131,11 +131,11 @@ export class Operations {
 
   /** The address of the key's leader. */
   addressOf(key: Key): string | undefined {
-    return this.#fleet.addressOf(joinKeys(this.#prefix, key));
+    return this.#router.addressOf(joinKeys(this.#prefix, key));
   }
 
   get<T = unknown>(key: Key, options?: GetOptions, note?: ReadNote): Promise<T | undefined> {
-    // Hot path without options: see Fleet.issue.
+    // Hot path without options: see RequestRouter.issue.
     try {
       if (options?.tags !== undefined) return this.#reads.open(key, 0, ResultKind.VALUE, options, this.#prefix, note);
       const near =
@@ -162,12 +162,12 @@ export class Operations {
     const bulk = bulkFor(keys, options);
     if (bulk === undefined || !Array.isArray(keys) || typeof keys[0] !== 'string')
       return this.#readMany(keys, request, bulk);
-    const sizes = this.#fleet.bulk.sizesOf(this.#prefix + keys[0]);
-    const beganAt = this.#fleet.now;
+    const sizes = this.#router.bulk.sizesOf(this.#prefix + keys[0]);
+    const beganAt = this.#router.now;
     const isLight = sizes.isLight(keys.length, Math.min(keys.length, MANY_IN_FLIGHT_MAX), beganAt);
     if (isLight) return this.#readMany(keys, request, undefined);
     return this.#readMany(keys, request, bulk).finally(() =>
-      sizes.noteRead(bulk.responses, bulk.bytes, beganAt, this.#fleet.now),
+      sizes.noteRead(bulk.responses, bulk.bytes, beganAt, this.#router.now),
     );
   }
 
@@ -267,7 +267,7 @@ export class Operations {
   async take<T = unknown>(key: Key, options: WriteOptions = {}): Promise<T | undefined> {
     const draft = this.#requests.write(Opcode.DELETE, key, options);
     draft.resultKind = ResultKind.VALUE;
-    draft.decoder = this.#parts.opener.forCall();
+    draft.decoder = this.#parts.resolver.forCall();
     // The caller may reuse its buffer.
     const own = typeof key === 'string' ? key : Buffer.from(key);
     // A miss ends the call without a write, so the read needs the copies of its level.
@@ -281,14 +281,14 @@ export class Operations {
     read: 'primary' | 'quorum',
     deadlineMs: number,
   ): Promise<T | undefined> {
-    const fleet = this.#fleet;
-    const deadlineAt = fleet.now + deadlineMs;
-    const rest = (): WriteOptions => ({ ...options, deadlineMs: msLeft(fleet, deadlineAt) });
-    for (let tries = 0; tries === 0 || fleet.now < deadlineAt; tries++) {
+    const router = this.#router;
+    const deadlineAt = router.now + deadlineMs;
+    const rest = (): WriteOptions => ({ ...options, deadlineMs: msLeft(router, deadlineAt) });
+    for (let tries = 0; tries === 0 || router.now < deadlineAt; tries++) {
       const entry = await this.getEntry<T>(key, { ...rest(), read, uncounted: tries > 0 });
       if (entry === undefined) {
         // Another region may have the key. No item has this version, so a write that came meanwhile stays.
-        const isShared = this.#fleet.topology?.sharing?.isLinked === true;
+        const isShared = this.#router.topology?.sharing?.isLinked === true;
         if (isShared) await this.delete(key, { ...rest(), ifVersion: NEVER as Version });
         return undefined;
       }
@@ -430,11 +430,11 @@ export class Operations {
     const prefix = this.#prefixOf(options.prefix);
     // Stale values are listed: getOrSet still returns them, so a loop that deletes keys must find them.
     const hasValue = (key: Key): Promise<boolean> =>
-      this.#parts.opener.hasValue({ key, flags: 0, deadlineAt: this.#fleet.now + deadlineMs, mayBeStale: true });
+      this.#parts.resolver.hasValue({ key, flags: 0, deadlineAt: this.#router.now + deadlineMs, mayBeStale: true });
     const walk = { prefix, skipped: Buffer.byteLength(this.#prefix), deadlineMs, signal, values, hasValue };
     const read = (key: Key): Promise<unknown> => this.get(key, { deadlineMs, signal, uncounted: true }).catch(skipHash);
     await this.#parts.queues.afterEarlier({ opcode: Opcode.SCAN, key: prefix, deadlineMs });
-    for await (const keys of scanAll(this.#fleet, walk))
+    for await (const keys of scanAll(this.#router, walk))
       yield* values ? pairsOf(keys, await this.#readMany(keys, read, bulkFor(keys))) : keys;
   }
 
@@ -448,7 +448,7 @@ export class Operations {
   async #clear(options: WriteOptions, deadlineMs: number): Promise<number> {
     const prefix = this.#prefix;
     const level = ackFlags(options.ack, this.#settings.ackFlags) | localFlag(Opcode.CLEAR, options.local);
-    const markMs = options.deadlineMs === undefined ? markMsOf(this.#fleet, deadlineMs) : deadlineMs;
+    const markMs = options.deadlineMs === undefined ? markMsOf(this.#router, deadlineMs) : deadlineMs;
     const forget = (): void => {
       this.#near?.clear();
       this.#flights.forgetAll(prefix);
@@ -461,7 +461,7 @@ export class Operations {
         applied();
       };
       const clear = { prefix, deadlineMs, markMs: msLeft, signal: options.signal, ackFlags: level, marked };
-      return clearWithChunks(this.#fleet, clear).finally(forget);
+      return clearWithChunks(this.#router, clear).finally(forget);
     });
   }
 
@@ -472,7 +472,7 @@ export class Operations {
   ): AsyncIterable<KeyEvent> {
     checkOptions(options, { signal: true }, 'watch()', '{ signal }');
     const fullPrefix = Buffer.from(this.#prefixOf(prefix) as string);
-    return new KeyWatch(this.#fleet.watches, fullPrefix, Buffer.byteLength(this.#prefix), options.signal, appKeyOf);
+    return new KeyWatch(this.#router.watches, fullPrefix, Buffer.byteLength(this.#prefix), options.signal, appKeyOf);
   }
 
   publish(channel: string, value: unknown, options?: CallOptions): Promise<number> {

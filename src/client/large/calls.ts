@@ -56,7 +56,7 @@ export function setStream(
 }
 
 export function getStream(space: Space, given: Key, options: GetOptions) {
-  const { fleet, settings, large } = space.parts;
+  const { router, settings, large } = space.parts;
   const key = ownKey(given);
   const deadlineMs = deadlineOf(options, settings.deadlineMs, GET_OPTIONS);
   const level = readFlags(options.read, settings.readFlags);
@@ -64,7 +64,7 @@ export function getStream(space: Space, given: Key, options: GetOptions) {
   const fullKey = joinKeys(space.prefix, key);
   const find = (isAgain: boolean) => space.get(key, isAgain ? { ...options, uncounted: true } : options);
   const broken = (): void => {
-    if (!options.uncounted) fleet.report(fullKey, Purpose.WAS_BROKEN, { level });
+    if (!options.uncounted) router.report(fullKey, Purpose.WAS_BROKEN, { level });
   };
   const stream = readStream(large, { key: fullKey, deadlineMs, level, signal, find, broken });
   return signal === undefined ? stream : abortable(stream, signal);

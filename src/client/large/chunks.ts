@@ -11,7 +11,7 @@ import { performance } from '../base/timers.js';
 import { Bulk, Draft, Mark, ReadFlag, ResultKind } from '../calls/call.js';
 import { putTtl, TTL_AT } from '../calls/extras.js';
 import { copiesOf } from '../routing/quorum.js';
-import type { Topology } from '../routing/router.js';
+import type { Topology } from '../routing/routes.js';
 import { chunkCountOf, decodeHead, type Head } from './head.js';
 import { chunkKeyOf } from './keys.js';
 import { peel, type Stored } from './layout.js';
@@ -57,7 +57,7 @@ export class Chunks {
   /** Transfers share a window, except that those of one level must not wait for the copies that another needs. */
   readonly #bulks: Record<string, Bulk> = {};
 
-  constructor(readonly fleet: Target) {}
+  constructor(readonly router: Target) {}
 
   /** The bytes must not change until the promise settles. */
   async put(job: Job, key: Key, bytes: Uint8Array, life: { ttlMs: number; isProtected: boolean }): Promise<void> {
@@ -151,7 +151,7 @@ export class Chunks {
   }
 
   async send<T = boolean>(draft: Draft): Promise<T> {
-    return this.fleet.issue(draft) as Promise<T>;
+    return this.router.issue(draft) as Promise<T>;
   }
 
   /** Fetches no value that cannot be a head. */
@@ -168,7 +168,7 @@ export class Chunks {
    * @throws HengeError NOT_ENOUGH_REPLICAS
    */
   async #confirm(job: Job, key: Key): Promise<ResponseFrame | undefined> {
-    const copies = copiesOf(this.fleet.topology);
+    const copies = copiesOf(this.router.topology);
     if (copies === 'short') throw new HengeError('NOT_ENOUGH_REPLICAS', 'too few copies are there to confirm a miss');
     const level = copies === 'alone' ? ReadFlag.PRIMARY : ReadFlag.QUORUM;
     const draft = draftOf(Opcode.GET, key, { ...job, level }, ResultKind.RAW);

@@ -38,10 +38,10 @@ export class LargeValues {
   readonly #seen = new LinkedMap<string, Head>();
 
   constructor(
-    private readonly fleet: Target,
+    private readonly router: Target,
     readonly settings: LargeSettings,
   ) {
-    this.chunks = new Chunks(fleet);
+    this.chunks = new Chunks(router);
     this.#isInUse = settings.isOn;
   }
 
@@ -51,7 +51,7 @@ export class LargeValues {
   }
 
   issue(draft: Draft): Promise<unknown> {
-    return this.#isInUse ? this.#pass(draft) : this.fleet.issue(draft);
+    return this.#isInUse ? this.#pass(draft) : this.router.issue(draft);
   }
 
   upload(draft: Draft): Promise<unknown> {
@@ -109,8 +109,8 @@ export class LargeValues {
 
   /** The nodes' `--max-value`. @throws HengeError UNREACHABLE */
   async valueBytesMax(deadlineMs: number): Promise<number> {
-    if (this.fleet.valueBytesMax === undefined) await this.fleet.known(deadlineMs);
-    return this.fleet.valueBytesMax ?? Limit.VALUE_BYTES_DEFAULT;
+    if (this.router.valueBytesMax === undefined) await this.router.known(deadlineMs);
+    return this.router.valueBytesMax ?? Limit.VALUE_BYTES_DEFAULT;
   }
 
   /** Makes a client that is being closed wait for the work. */
@@ -153,7 +153,7 @@ export class LargeValues {
     const isText = typeof value === 'string';
     const bytesMax = isText ? value.length * UTF8_BYTES_MAX : typeof value === 'object' ? value.length : 0;
     if (bytesMax <= SMALL_BYTES_MAX) return false;
-    const limit = this.fleet.valueBytesMax ?? 0;
+    const limit = this.router.valueBytesMax ?? 0;
     return bytesMax > limit && (!isText || Buffer.byteLength(value) > limit);
   }
 
@@ -193,10 +193,10 @@ export class LargeValues {
       if (!this.#areDeletesDescribed) return this.#delete(draft);
     }
     const seen = draft.opcode === Opcode.SET && this.#seen.size > 0 ? this.#seen.get(idOf(draft.key)) : undefined;
-    if (seen === undefined) return this.fleet.issue(draft);
+    if (seen === undefined) return this.router.issue(draft);
     const job = jobOf(draft);
     const isConditional = (draft.flags & (RequestFlag.IF_ABSENT | RequestFlag.IF_VERSION)) !== 0;
-    const written = this.fleet.issue(draft);
+    const written = this.router.issue(draft);
     // A refused write leaves the chunks to the call that does replace their head.
     const replaced = written.then(
       (version) => (isConditional && version === undefined ? undefined : seen),

@@ -55,7 +55,7 @@ export class Upload {
   ) {
     this.#head = { ...shape, id: randomBytes(ID_BYTES).toString('hex'), bytes: 0, isSpread: hasHashTag(job.key) };
     this.#protection = protection;
-    this.#endRenewal = chunks.fleet.every(RENEW_MS, () => this.#renew());
+    this.#endRenewal = chunks.router.every(RENEW_MS, () => this.#renew());
   }
 
   /** The head of the chunks so far. */

@@ -16,7 +16,7 @@ import { appNow } from '../base/moment.js';
 import { limitAppTime, performance, setTimeout } from '../base/timers.js';
 import { type Lease, tokenOf } from '../calls/response.js';
 import type { Tagging } from '../codec/envelope.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import { LoadTags } from '../tags/load-tags.js';
 import type { TagRead } from '../tags/marker-read.js';
 import type { Tags } from '../tags/tags.js';
@@ -63,7 +63,7 @@ export interface FillBase extends LoadEvents {
   readonly settings: LoadSettings;
   readonly turns: Turns;
   readonly renewals: Renewals;
-  readonly fleet: Fleet;
+  readonly router: RequestRouter;
   readonly tags: Tags;
   /** Counts the reads and loaders that fills have begun, to order them against calls. */
   readonly stamps: { last: number };

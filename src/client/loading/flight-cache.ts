@@ -9,8 +9,8 @@ import type { Lease } from '../calls/response.js';
 import { encodeValue, isRedisCollection, withFreshness } from '../codec/codec.js';
 import { readEnvelope, type Tagging, withEnvelope } from '../codec/envelope.js';
 import { isForNear } from '../near/near.js';
-import { type Judged, WRAPPER_ONLY } from '../reading/opener.js';
 import { type ReadParts, Reads } from '../reading/reads.js';
+import { type Judged, WRAPPER_ONLY } from '../reading/value-resolver.js';
 import type { Requests } from '../requests/requests.js';
 import type { GetOptions } from '../tags/call-options.js';
 import { SET_OPTIONS, type SetOptions } from '../tags/call-options.js';
@@ -84,7 +84,7 @@ export class FlightCache {
    */
   async versionIfDead(key: Key, invalidated: Tagging | undefined, deadlineAt: number): Promise<Version | undefined> {
     try {
-      const found = await this.parts.opener.fetch({ key, flags: WRAPPER_ONLY | RequestFlag.WANT_META, deadlineAt });
+      const found = await this.parts.resolver.fetch({ key, flags: WRAPPER_ONLY | RequestFlag.WANT_META, deadlineAt });
       if (!('bytes' in found) || isRedisCollection(found.encoding)) return undefined;
       if (found.encoding !== Encoding.TAGGED) return invalidated === undefined ? found.version : undefined;
       // An older node sends no wrapper.

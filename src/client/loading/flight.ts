@@ -30,7 +30,7 @@ import { readFlags } from '../calls/options.js';
 import { tokenOf } from '../calls/response.js';
 import type { Freshness } from '../codec/codec.js';
 import type { ReadCounts, ReadNote } from '../reading/counts.js';
-import type { Judged } from '../reading/opener.js';
+import type { Judged } from '../reading/value-resolver.js';
 import { Requests } from '../requests/requests.js';
 import { judge } from '../tags/marker-read.js';
 import { parseTags } from '../tags/options.js';
@@ -88,16 +88,16 @@ export class Flights {
   #clearStamp = 0;
 
   constructor(parts: LoadParts, events: LoadEvents) {
-    const { fleet, settings, tags } = parts;
+    const { router, settings, tags } = parts;
     // The write of a flight does not outdate that flight.
     const requests = new Requests(parts, { forget: () => undefined }, '');
     const cache = new FlightCache(parts, requests);
     this.#counts = parts.counts;
-    this.#backoff = new Backoff(fleet.random);
+    this.#backoff = new Backoff(router.random);
     this.#lastValues = new LastValues(settings);
     const turns = new Turns(settings.loadsMax);
-    const renewals = new Renewals(fleet);
-    this.#base = { cache, settings, turns, renewals, fleet, tags, stamps: { last: 0 }, ...events };
+    const renewals = new Renewals(router);
+    this.#base = { cache, settings, turns, renewals, router, tags, stamps: { last: 0 }, ...events };
   }
 
   /** Number of values that are being loaded. */
@@ -193,7 +193,7 @@ export class Flights {
 
   /** Loads a value in place of one that is invalidated or too stale. */
   async #replace<T>(task: Task<T>, old: Judged & Freshness, read: KeyRead): Promise<unknown> {
-    const { cache, fleet, tags } = this.#base;
+    const { cache, router, tags } = this.#base;
     const { invalidated } = old;
     const fallback = Date.now() - old.freshUntil < fallbackMsOf(task.options) ? old : undefined;
     const hadTags = (invalidated ?? old.tagging) !== undefined;
@@ -202,7 +202,7 @@ export class Flights {
       invalidated !== undefined || (task.tags !== undefined && old.freshUntil === Number.NEGATIVE_INFINITY);
     const leased = leaseOf(cache, task);
     // These go out with the request for the lease, so that the loader can begin as soon as that is granted.
-    const checked = isDead ? cache.versionIfDead(task.key, invalidated, fleet.now + task.deadlineMs) : undefined;
+    const checked = isDead ? cache.versionIfDead(task.key, invalidated, router.now + task.deadlineMs) : undefined;
     if (hadTags || isDead) tags.loadStamps.readNow(task.scope, task.deadlineMs);
     const [lease, version] = await Promise.all([leased, checked]);
     const isMissing = version !== undefined && version === tokenOf(lease);
@@ -305,13 +305,13 @@ export class Flights {
 
   /** The value of a flight, if no invalidation has ended it. Otherwise the call begins again. */
   async #recheck<T>(task: Task<T>, { value, tagging }: Filled): Promise<unknown> {
-    const { fleet, tags, cache, settings } = this.#base;
+    const { router, tags, cache, settings } = this.#base;
     const { options, scope } = task;
     let found: Judged;
     let read: KeyRead;
     try {
       if (tagging !== undefined && (task.tags === undefined || tagging.scope === scope)) {
-        const deadlineAt = fleet.now + task.deadlineMs;
+        const deadlineAt = router.now + task.deadlineMs;
         const asking = { level: readFlags(options.read, settings.readFlags), deadlineAt, isNear: false };
         const all = [...new Set([...tagging.tags, ...(task.tags ?? [])])];
         if ((await judge(tagging.moment, tags.ask(tagging.scope, all, asking))) !== 'dead') return value;

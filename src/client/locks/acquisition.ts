@@ -73,7 +73,7 @@ export class Acquisition {
   /** A write to a node that is in doubt may have an unknown outcome, so a caller begins with a read there. */
   get mayTakeIfFree(): boolean {
     const { store } = this.parts;
-    return store.fleet.topology !== undefined && !store.fleet.isInDoubt(this.key) && store.hasLockOpcodes(this.key);
+    return store.router.topology !== undefined && !store.router.isInDoubt(this.key) && store.hasLockOpcodes(this.key);
   }
 
   /** Takes the lock with one request, unless it is held or somebody queues. Hot path. */
@@ -124,13 +124,13 @@ export class Acquisition {
 
   /** Whether the node at this address has the only copy of the key. */
   dependsOn(address: string): boolean {
-    const { fleet } = this.parts.store;
-    return (this.#isAlone || fleet.topology?.rf === 1) && fleet.addressOf(this.key) === address;
+    const { router } = this.parts.store;
+    return (this.#isAlone || router.topology?.rf === 1) && router.addressOf(this.key) === address;
   }
 
   /** Whether the cluster has one member, absent ones counted, and keeps more copies than that member can have. */
   get #isAlone(): boolean {
-    const { topology } = this.parts.store.fleet;
+    const { topology } = this.parts.store.router;
     return topology?.members.length === 1 && (topology.rf > 1 || topology.nextRf !== undefined);
   }
 
@@ -141,7 +141,7 @@ export class Acquisition {
   /** Writes the key if it has this version; without one, if it is absent. */
   async #write(ifVersion: Version | undefined, token?: Version): Promise<Grant | undefined> {
     const { store } = this.parts;
-    if (store.fleet.topology === undefined) await store.fleet.known(store.deadlineMs);
+    if (store.router.topology === undefined) await store.router.known(store.deadlineMs);
     const writing = store.setLock(this.key, this.#beginWrite(token), ifVersion);
     let sentAt = this.#sentAt;
     // TLS takes one write in each turn of the event loop, so a renewal may leave a whole pause later.
@@ -158,7 +158,7 @@ export class Acquisition {
     const ttlMs = Math.max(this.ttlMs, this.settings.ttlMs);
     const ack = this.#ack;
     this.ttlMs = ttlMs;
-    this.#aloneInEpoch = ack === 'one' ? store.fleet.topology?.epoch : undefined;
+    this.#aloneInEpoch = ack === 'one' ? store.router.topology?.epoch : undefined;
     this.#sentAt = leaseClock.now();
     const text = `{"id":"${this.id}",${ownerJson}${token === undefined ? '' : `,"token":"${token}"`}}`;
     return { text, ttlMs, ack, deadlineMs: Math.min(store.deadlineMs, Math.ceil(ttlMs * WRITE_SHARE)) };
@@ -178,7 +178,7 @@ export class Acquisition {
     if (aloneInEpoch !== undefined && Number.parseInt(version.slice(0, EPOCH_DIGITS), 16) > aloneInEpoch) {
       // The node may have peers by now, so its own copy is not enough.
       const error = new HengeError('NOT_READY', 'the cluster changed while the lock was written');
-      return this.parts.store.fleet.fetchTopology().then(() => Promise.reject(error));
+      return this.parts.store.router.fetchTopology().then(() => Promise.reject(error));
     }
     const safeUntil = sentAt + this.ttlMs * TRUSTED_SHARE;
     if (this.parts.leaseClock.now() < safeUntil) return { version, sentAt, safeUntil };

@@ -12,8 +12,8 @@ import { shown } from '../base/arguments.js';
 import { backgroundOf } from '../base/background.js';
 import { closedError, HengeError, wrongArgument } from '../base/errors.js';
 import type { CallDefaults } from '../calls/options.js';
-import type { Fleet } from '../routing/fleet.js';
 import { mayLackMajority } from '../routing/quorum.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import { Acquisition, type AcquisitionParts, type Attempt, type Grant, recordOf } from './acquisition.js';
 import { type LockEnvironment, realEnvironment } from './environment.js';
 import { type LeaseParts, LockLease } from './lease.js';
@@ -64,12 +64,12 @@ export class Locks {
   #isClosed = false;
 
   constructor(
-    private readonly fleet: Fleet & { readonly lockEnvironment?: LockEnvironment },
+    private readonly router: RequestRouter & { readonly lockEnvironment?: LockEnvironment },
     private readonly settings: Pick<CallDefaults, 'deadlineMs' | 'waitUntil'> & { readonly name: string },
   ) {
-    this.#store = new LockStore(fleet, settings.deadlineMs);
-    this.#wakeups = new Wakeups(fleet, () => this.#parts.clientId);
-    this.#pace = new Pace(() => this.#lists.size, fleet.random);
+    this.#store = new LockStore(router, settings.deadlineMs);
+    this.#wakeups = new Wakeups(router, () => this.#parts.clientId);
+    this.#pace = new Pace(() => this.#lists.size, router.random);
   }
 
   get counts(): LockCounts {
@@ -103,7 +103,7 @@ export class Locks {
     const key = lockKeyOf(name);
     const [led, waiting] = await Promise.all([this.#store.read(key), this.#queueOf(key).count()]);
     // A stand-in does not know of a lock whose copies are away.
-    const found = led ?? (mayLackMajority(this.fleet.topology) ? await this.#store.read(key, 'quorum') : undefined);
+    const found = led ?? (mayLackMajority(this.router.topology) ? await this.#store.read(key, 'quorum') : undefined);
     if (found === undefined) return undefined;
     const { token = found.version, client, host, pid } = recordOf(found.value);
     return { token, client, host, pid, ttlMs: found.ttlMs, waiting };
@@ -137,7 +137,7 @@ export class Locks {
       return;
     }
     for (const lease of this.#leases) lease.unref();
-    const stop = this.fleet.every(CLOSED_POLL_MS, () => {
+    const stop = this.router.every(CLOSED_POLL_MS, () => {
       if (this.open > 0) return;
       stop();
       disconnect();
@@ -170,7 +170,7 @@ export class Locks {
 
   /** Hot path if the lock is free: one request, and neither a timer nor a listener. */
   #acquire(name: string, options: LockOptions | undefined, hasCallback: boolean): Promise<LockLease> {
-    const settings = new LockSettings(this.fleet, options);
+    const settings = new LockSettings(this.router, options);
     const { signal, waitMs } = settings;
     if (this.#isClosed) throw closedError();
     if (signal?.aborted) throw abortError(signal);
@@ -227,8 +227,8 @@ export class Locks {
       wakeups: this.#wakeups,
       wakeupKey: queue.wakeupKeyOf(clientId),
       newTicket: () => this.#newId(),
-      isInDoubt: () => this.fleet.isInDoubt(key),
-      isCutOff: () => this.fleet.isCutOff,
+      isInDoubt: () => this.router.isInDoubt(key),
+      isCutOff: () => this.router.isCutOff,
       release: (acquisition) => void releases.release(acquisition),
       granted: (caller, grant) => this.#grant(caller, grant),
       leave: (wasServed) => releases.leave(key, queue, wasServed),
@@ -238,7 +238,7 @@ export class Locks {
   }
 
   get #parts(): Parts {
-    this.#madeParts ??= this.#makeParts(this.fleet.lockEnvironment ?? realEnvironment());
+    this.#madeParts ??= this.#makeParts(this.router.lockEnvironment ?? realEnvironment());
     return this.#madeParts;
   }
 

@@ -11,7 +11,7 @@ import { Draft, ResultKind } from '../calls/call.js';
 import { putCreateOptions, putSetOptions, putTtl, putVersion, TTL_AT } from '../calls/extras.js';
 import { type AckLevel, ackFlags, type ReadLevel, readFlags, type StoreOptions } from '../calls/options.js';
 import type { Entry } from '../calls/response.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 
 export { LOCK_MARK };
 
@@ -38,7 +38,7 @@ export class LockStore {
   readonly #oldNodes = new Map<string | undefined, number>();
 
   constructor(
-    readonly fleet: Fleet,
+    readonly router: RequestRouter,
     readonly deadlineMs: number,
   ) {
     this.#draft.mayHedge = false;
@@ -47,14 +47,14 @@ export class LockStore {
   /** False if the key's leader is known to lack LOCK and UNLOCK. */
   hasLockOpcodes(key: string): boolean {
     if (this.#oldNodes.size === 0) return true;
-    for (const [node, at] of this.#oldNodes) if (this.fleet.now - at > OLD_NODE_MS) this.#oldNodes.delete(node);
-    return !this.#oldNodes.has(this.fleet.leaderOf(key));
+    for (const [node, at] of this.#oldNodes) if (this.router.now - at > OLD_NODE_MS) this.#oldNodes.delete(node);
+    return !this.#oldNodes.has(this.router.leaderOf(key));
   }
 
   /** Whether the error of a LOCK or UNLOCK says that the key's leader lacks them. If so, that is remembered. */
   noteIfUnsupported(key: string, error: unknown): boolean {
     if (!(error instanceof HengeError) || error.code !== 'UNSUPPORTED') return false;
-    this.#oldNodes.set(this.fleet.leaderOf(key), this.fleet.now);
+    this.#oldNodes.set(this.router.leaderOf(key), this.router.now);
     return true;
   }
 
@@ -80,8 +80,8 @@ export class LockStore {
 
   /** See Pipeline.beforeRenewal. */
   beforeRenewal(key: string, result: Promise<unknown>, run: () => void): void {
-    const leader = this.fleet.leaderOf(key);
-    if (leader !== undefined) this.fleet.linkNamed(leader)?.pipeline.beforeRenewal(result, run);
+    const leader = this.router.leaderOf(key);
+    if (leader !== undefined) this.router.linkNamed(leader)?.pipeline.beforeRenewal(result, run);
   }
 
   async read(key: string, level: ReadLevel = 'primary'): Promise<Entry<string> | undefined> {
@@ -142,7 +142,7 @@ export class LockStore {
   /** Sends the draft. A client that is being closed still releases its locks. */
   #issue<T>(): Promise<T> {
     try {
-      return this.fleet.issue(this.#draft) as Promise<T>;
+      return this.router.issue(this.#draft) as Promise<T>;
     } catch (error) {
       return Promise.reject(error);
     }

@@ -8,7 +8,7 @@
 
 import { crc16 } from '../../ring/index.js';
 import { reservedKey } from '../base/reserved.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import type { Watcher } from '../routing/watches.js';
 
 /** Half of what a node lets a client watch. */
@@ -109,7 +109,7 @@ export class Wakeups {
   #stopSweeping: (() => void) | undefined;
 
   constructor(
-    private readonly fleet: Fleet,
+    private readonly router: RequestRouter,
     private readonly clientId: () => string,
   ) {}
 
@@ -122,7 +122,7 @@ export class Wakeups {
       return watch.isLive;
     }
     this.#shared ??= this.#start(new SharedWatch(reservedKey('', `bell:${this.clientId()}:`)));
-    this.#stopWaking ??= this.fleet.every(BATCH_MS, () => this.#shared?.wakeBatch());
+    this.#stopWaking ??= this.router.every(BATCH_MS, () => this.#shared?.wakeBatch());
     this.#shared.add(key, wake);
     return this.#shared.isLive;
   }
@@ -148,8 +148,8 @@ export class Wakeups {
   }
 
   #start<T extends KeyWatch>(watch: T): T {
-    this.#stopSweeping ??= this.fleet.every(SWEEP_MS, () => this.#sweep());
-    this.fleet.watches.add(watch);
+    this.#stopSweeping ??= this.router.every(SWEEP_MS, () => this.#sweep());
+    this.router.watches.add(watch);
     return watch;
   }
 
@@ -158,7 +158,7 @@ export class Wakeups {
   }
 
   #dropShared(): void {
-    if (this.#shared !== undefined) this.fleet.watches.remove(this.#shared);
+    if (this.#shared !== undefined) this.router.watches.remove(this.#shared);
     this.#shared = undefined;
     this.#stopWaking?.();
     this.#stopWaking = undefined;
@@ -168,7 +168,7 @@ export class Wakeups {
     for (const [key, watch] of this.#watches) {
       if (watch.wake !== undefined) continue;
       this.#watches.delete(key);
-      this.fleet.watches.remove(watch);
+      this.router.watches.remove(watch);
     }
     if (!this.#shared?.isUsed) this.#dropShared();
     if (this.#watches.size > 0 || this.#shared !== undefined) return;

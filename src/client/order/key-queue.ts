@@ -17,7 +17,7 @@ import { HengeError, type HengeErrorCode } from '../base/errors.js';
 import { Fifo } from '../base/fifo.js';
 import { type Call, Draft, Mark, ReadFlag, type Reject } from '../calls/call.js';
 import { hasWrapper } from '../codec/codec.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import { issueRun, type Run, runOf } from './coalescing.js';
 import type { KeyTable } from './key-table.js';
 import { isBlind, type StartedWrite, StartedWrites, signatureOf } from './started-writes.js';
@@ -32,7 +32,7 @@ export interface Writer {
 }
 
 export interface QueueParts {
-  readonly fleet: Fleet;
+  readonly router: RequestRouter;
   readonly writer: Writer;
   readonly table: KeyTable<KeyQueue>;
   /** The queues that have deadlines to check. */
@@ -88,7 +88,7 @@ export class KeyQueue extends StartedWrites {
     return this.first === undefined ? this.#nextWaiter()?.state === 'preparing' : isPacedHere(this.first);
   }
 
-  /** Sends a request unless it must wait. @throws HengeError as Fleet.issue does */
+  /** Sends a request unless it must wait. @throws HengeError as RequestRouter.issue does */
   trySend(draft: Draft, sequence: number): Promise<unknown> | undefined {
     if (this.#waiters !== undefined || (this.last !== undefined && !this.#mayPipeline(draft))) return undefined;
     return this.#send(draft, sequence);
@@ -101,7 +101,7 @@ export class KeyQueue extends StartedWrites {
     if (prepared !== undefined) waiter.state = 'preparing';
     const ready = (): void => {
       waiter.state = 'ready';
-      waiter.sinceMs = this.parts.fleet.now;
+      waiter.sinceMs = this.parts.router.now;
       if (this.earliest === waiter.sequence) this.#progressAt = waiter.sinceMs;
     };
     void prepared?.then(ready, (error) => fail(waiter, error)).then(() => this.#advance());
@@ -130,24 +130,24 @@ export class KeyQueue extends StartedWrites {
 
   /** Fails the calls whose deadline has passed, and lets reads go ahead after half of theirs. */
   sweep(): void {
-    const { fleet } = this.parts;
+    const { router } = this.parts;
     for (const { state, call } of this.parked > 0 ? this.all() : []) {
-      if (state === 'parked' && call && fleet.isOverdue(call.deadlineAt)) call.fail(this.#lateError(call));
+      if (state === 'parked' && call && router.isOverdue(call.deadlineAt)) call.fail(this.#lateError(call));
     }
     const { isOwnWork } = this;
     if (isOwnWork && !this.first?.isUpload) return;
-    const nowMs = fleet.now;
+    const nowMs = router.now;
     for (const waiter of [...(this.#waiters ?? [])]) {
       const { draft, state } = waiter;
-      if (state === 'coalesced' && fleet.isOverdue(this.#deadlineOf(waiter))) fail(waiter, noResponseError(draft));
+      if (state === 'coalesced' && router.isOverdue(this.#deadlineOf(waiter))) fail(waiter, noResponseError(draft));
       if (state !== 'ready') continue;
       if (draft.opcode === Opcode.GET) {
         if (nowMs >= this.#deadlineOf(waiter) - draft.deadlineMs / 2) this.#start(waiter);
-      } else if (!isOwnWork && fleet.isOverdue(this.#deadlineOf(waiter))) fail(waiter, this.#lateError(draft));
+      } else if (!isOwnWork && router.isOverdue(this.#deadlineOf(waiter))) fail(waiter, this.#lateError(draft));
     }
     this.#advance();
     if (isOwnWork) return;
-    const late = this.#takeFollowers((follower) => fleet.isOverdue(this.#deadlineOf(follower)));
+    const late = this.#takeFollowers((follower) => router.isOverdue(this.#deadlineOf(follower)));
     for (const { reject, draft } of late) reject(this.#lateError(draft));
   }
 
@@ -165,7 +165,7 @@ export class KeyQueue extends StartedWrites {
 
   #noteEnd(write: StartedWrite, error: Error | undefined): void {
     this.#failure = error instanceof HengeError && error.retryable ? error.code : undefined;
-    if (this.#failure === undefined && isPacedHere(write)) this.#progressAt = this.parts.fleet.now;
+    if (this.#failure === undefined && isPacedHere(write)) this.#progressAt = this.parts.router.now;
   }
 
   #advance(): void {
@@ -181,7 +181,7 @@ export class KeyQueue extends StartedWrites {
       this.last?.call?.observer?.expedite();
     if (this.#waiters ?? this.#followers ?? this.parked > 0) {
       this.parts.watched.add(this);
-      this.parts.fleet.watchDeadlines();
+      this.parts.router.watchDeadlines();
     } else {
       this.parts.watched.delete(this);
       this.release();
@@ -217,7 +217,7 @@ export class KeyQueue extends StartedWrites {
     if (draft.bulk === undefined) this.last?.call?.observer?.expedite();
     const { last } = this;
     if (last === undefined) return true;
-    if (this.isDisturbed || last.state !== 'sent' || !this.parts.fleet.isOnRoute(last.call as Call, draft.key))
+    if (this.isDisturbed || last.state !== 'sent' || !this.parts.router.isOnRoute(last.call as Call, draft.key))
       return false;
     return draft.opcode === Opcode.GET || last.admits(draft);
   }
@@ -229,7 +229,7 @@ export class KeyQueue extends StartedWrites {
       if (signal?.aborted) throw abortError(signal);
       const isAlone = draft.opcode !== Opcode.GET && this.last === undefined;
       const run = isAlone
-        ? runOf(this.#waiters as Fifo<Waiter>, this.parts.fleet.now, this.parts.fleet.valueBytesMax ?? 0)
+        ? runOf(this.#waiters as Fifo<Waiter>, this.parts.router.now, this.parts.router.valueBytesMax ?? 0)
         : undefined;
       waiter.state = 'gone';
       this.#shorten(waiter);
@@ -240,7 +240,9 @@ export class KeyQueue extends StartedWrites {
       else if (draft.opcode !== Opcode.GET || (isInTurn && this.#mayPipeline(draft)))
         waiter.resolve(this.#send(draft, sequence));
       else
-        waiter.resolve(this.first?.isUpload ? this.parts.fleet.issue(draft) : this.#readBehind(draft, sequence, false));
+        waiter.resolve(
+          this.first?.isUpload ? this.parts.router.issue(draft) : this.#readBehind(draft, sequence, false),
+        );
     } catch (error) {
       fail(waiter, error as Error);
     }
@@ -250,7 +252,7 @@ export class KeyQueue extends StartedWrites {
     // A bulk call's window would take the request out of its place on the connection.
     if (this.last !== undefined) draft.bulk = undefined;
     if (draft.opcode === Opcode.GET)
-      return this.last === undefined ? this.parts.fleet.issue(draft) : this.#readBehind(draft, sequence, true);
+      return this.last === undefined ? this.parts.router.issue(draft) : this.#readBehind(draft, sequence, true);
     const write = this.add(signatureOf(draft), sequence);
     draft.tracker = write;
     try {
@@ -271,15 +273,15 @@ export class KeyQueue extends StartedWrites {
    * the deadline while a write waits in vain for the leader.
    */
   #readBehind(draft: Draft, sequence: number, isPipelined: boolean): Promise<unknown> {
-    const { fleet } = this.parts;
+    const { router } = this.parts;
     const { disturbances, effects, last } = this;
     if ((draft.flags & RequestFlag.LEVEL_MASK) === ReadFlag.NEAREST) draft.flags &= ~RequestFlag.LEVEL_MASK;
     draft.mayHedge = false;
     const { opcode, flags, resultKind, decoder, deadlineMs } = draft;
     const key = typeof draft.key === 'string' ? draft.key : Buffer.from(draft.key);
-    const issuedAt = fleet.now;
-    const response = fleet.issue(draft);
-    const call = fleet.sharedReads.last;
+    const issuedAt = router.now;
+    const response = router.issue(draft);
+    const call = router.sharedReads.last;
     const settle = (result: unknown): unknown => {
       // A write that meets a wrapper may take a second step, and its response may still wait for a quorum.
       const isBehind =
@@ -313,13 +315,13 @@ export class KeyQueue extends StartedWrites {
     effects: number,
     first: Promise<unknown>,
   ): Promise<unknown> {
-    const { fleet } = this.parts;
+    const { router } = this.parts;
     const issue = async (): Promise<unknown> => {
       const { last, effects: effectsBefore } = this;
-      const response = fleet.issue(this.#shorten(read));
+      const response = router.issue(this.#shorten(read));
       if (!last?.mayCorrectTtl(read.draft.flags)) return response;
       // The read may see this later write, but not half of it.
-      const behind = { draft: read.draft, sequence: last.sequence + 1, sinceMs: fleet.now };
+      const behind = { draft: read.draft, sequence: last.sequence + 1, sinceMs: router.now };
       return response.then(() => this.#readAgain(behind, effectsBefore, response).catch(() => response));
     };
     return new Promise((resolve, reject) => {
@@ -346,18 +348,18 @@ export class KeyQueue extends StartedWrites {
 
   /** Gives the draft the time that is left. @throws HengeError if a response could not come within it */
   #shorten(waiter: Pick<Waiter, 'draft' | 'sinceMs'>): Draft {
-    const { fleet } = this.parts;
+    const { router } = this.parts;
     const { draft } = waiter;
-    const msLeft = Math.ceil(fleet.msLeft(this.#deadlineOf(waiter)));
+    const msLeft = Math.ceil(router.msLeft(this.#deadlineOf(waiter)));
     const isShortened = 2 * msLeft < draft.deadlineMs;
     if (isShortened) draft.marks |= Mark.SHORTENED;
-    if (isShortened && msLeft <= fleet.roundTripMsOf(draft.key)) throw this.#lateError(draft);
+    if (isShortened && msLeft <= router.roundTripMsOf(draft.key)) throw this.#lateError(draft);
     draft.deadlineMs = Math.min(msLeft, draft.deadlineMs);
     return draft;
   }
 
   #lateError(request: Pick<Draft, 'opcode' | 'key'>): Error {
-    const isUnreachable = request.key.length > 0 && this.parts.fleet.isInDoubt(request.key);
+    const isUnreachable = request.key.length > 0 && this.parts.router.isInDoubt(request.key);
     return lateError(request, isUnreachable ? 'UNREACHABLE' : SHARED_FAILURES.find((code) => code === this.#failure));
   }
 }

@@ -11,7 +11,7 @@ import { Opcode } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { type Bulk, copyOfDraft, type Draft } from '../calls/call.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import { BulkList, type Listed } from './bulk-list.js';
 import { type Deferred, type Follower, KeyQueue, type Writer } from './key-queue.js';
 import { groupOf, idOf, KeyTable } from './key-table.js';
@@ -54,15 +54,15 @@ export class KeyQueues {
   #waitingBytes = 0;
 
   constructor(
-    private readonly fleet: Fleet,
+    private readonly router: RequestRouter,
     private readonly encoder: Encoder | undefined,
     private readonly writer: Writer,
     private readonly unsentBytesMax: number,
   ) {
     this.#table = new KeyTable<KeyQueue>((id, hash) => new KeyQueue(parts, id, hash));
-    const parts = { fleet, writer, table: this.#table, watched: this.#watched };
+    const parts = { router, writer, table: this.#table, watched: this.#watched };
     this.#sole = new SoleWrites(this.#table);
-    fleet.onSweep = () => this.#sweep();
+    router.onSweep = () => this.#sweep();
   }
 
   /** The keys, bulk calls and clears that have unfinished calls. */
@@ -72,13 +72,13 @@ export class KeyQueues {
 
   /** Callers with many keys should wait for responses before they send more. */
   get isCrowded(): boolean {
-    return this.fleet.isCrowded() || this.#waitingBytes > this.unsentBytesMax;
+    return this.router.isCrowded() || this.#waitingBytes > this.unsentBytesMax;
   }
 
   /**
    * The draft may be reused afterwards, unless it comes with `prepare`. A call whose signal fires while it waits is not
    * sent. Hot path: a hash of the key's end, which a read needs only while some write is unfinished.
-   * @throws HengeError as Fleet.issue does; QUEUE_FULL
+   * @throws HengeError as RequestRouter.issue does; QUEUE_FULL
    */
   send(drafted: Draft, signal?: AbortSignal, steps?: Steps): Promise<unknown> {
     const isRead = drafted.opcode === Opcode.GET;
@@ -89,10 +89,10 @@ export class KeyQueues {
         : this.#behindLists(drafted, sequence, steps);
     const isEncoded = isRead || (steps === undefined && (this.encoder === undefined || this.encoder.tryEncode(draft)));
     if (isEncoded && (isRead || !this.writer.isUpload(draft))) {
-      if (draft.isUnordered) return isRead ? this.fleet.issue(draft) : this.writer.issue(draft);
+      if (draft.isUnordered) return isRead ? this.router.issue(draft) : this.writer.issue(draft);
       if (this.#barriers.length === 0 || this.#barrierOf(draft.key, sequence) === undefined) {
         const isFree = isRead && this.#table.size + this.#sole.count === 0;
-        const result = isFree ? this.fleet.issue(draft) : this.#trySend(draft, sequence);
+        const result = isFree ? this.router.issue(draft) : this.#trySend(draft, sequence);
         if (result !== undefined) return result;
       }
     }
@@ -134,14 +134,14 @@ export class KeyQueues {
 
   /** Runs a clear of the keys that begin with `draft.key`. It may call `applied` before it ends. */
   async clear<T>(draft: Follower['draft'], run: (applied: () => void, msLeft: number) => Promise<T>): Promise<T> {
-    const calledAt = this.fleet.now;
+    const calledAt = this.router.now;
     const earlier = this.afterEarlier(draft);
     const barrier: Barrier = { id: idOf(draft.key), sequence: this.#calls, progressAt: calledAt, held: [], onEnd: [] };
     this.#barriers.push(barrier);
-    this.fleet.watchDeadlines();
+    this.router.watchDeadlines();
     try {
       await earlier;
-      const msLeft = Math.ceil(this.fleet.msLeft(barrier.progressAt + draft.deadlineMs));
+      const msLeft = Math.ceil(this.router.msLeft(barrier.progressAt + draft.deadlineMs));
       if (msLeft <= 0) throw lateError(draft);
       const result = await run(() => this.#lift(barrier, true), msLeft);
       this.#lift(barrier, true);
@@ -155,9 +155,9 @@ export class KeyQueues {
   async afterEarlier(draft: Follower['draft']): Promise<void> {
     const [id, sequence] = [idOf(draft.key), ++this.#calls];
     const lists = this.#listsUnder(id);
-    const calledAt = this.fleet.now;
+    const calledAt = this.router.now;
     await Promise.all([this.afterClears(draft.key), ...lists.map((list) => list.ended())]);
-    const sinceMs = lists.length > 0 ? this.fleet.now : calledAt;
+    const sinceMs = lists.length > 0 ? this.router.now : calledAt;
     const ended = (queue: KeyQueue): Promise<void> =>
       new Promise((proceed, reject) => queue.follow({ draft, sequence, sinceMs, proceed, reject }));
     await Promise.all(
@@ -179,7 +179,7 @@ export class KeyQueues {
     const group = groupOf(draft.key);
     const queue = this.#find(draft.key, group);
     if (queue !== undefined) return queue.trySend(draft, sequence);
-    if (draft.opcode === Opcode.GET) return this.fleet.issue(draft);
+    if (draft.opcode === Opcode.GET) return this.router.issue(draft);
     draft.tracker = this.#sole.track(draft, group);
     return this.writer.issue(draft);
   }
@@ -235,7 +235,7 @@ export class KeyQueues {
       throw new HengeError('QUEUE_FULL', what);
     }
     const result = new Promise((resolve, reject) => {
-      const sinceMs = this.fleet.now;
+      const sinceMs = this.router.now;
       const waiter: Waiter = { draft, sequence, signal, steps, resolve, reject, sinceMs, state: 'ready' };
       if (barrier === undefined) this.#enqueue(waiter, isEncoded);
       else barrier.held.push({ waiter, isEncoded });
@@ -257,7 +257,7 @@ export class KeyQueues {
   #lift(barrier: Barrier, isApplied: boolean): void {
     if (!this.#barriers.includes(barrier)) return;
     this.#barriers.splice(this.#barriers.indexOf(barrier), 1);
-    this.fleet.sharedReads.reset();
+    this.router.sharedReads.reset();
     for (const queue of isApplied ? this.#queuesUnder(barrier.id) : []) queue.overwrittenBy = barrier.sequence;
     for (const { waiter, isEncoded } of barrier.held) {
       waiter.sinceMs = Math.max(waiter.sinceMs, barrier.progressAt);
@@ -275,9 +275,9 @@ export class KeyQueues {
   #sweep(): boolean {
     for (const queue of this.#watched) queue.sweep();
     for (const barrier of this.#barriers) {
-      if (this.#awaitsOwnWork(barrier)) barrier.progressAt = this.fleet.now;
+      if (this.#awaitsOwnWork(barrier)) barrier.progressAt = this.router.now;
       barrier.held = barrier.held.filter(({ waiter: { draft, sinceMs, reject } }) => {
-        const isLate = this.fleet.isOverdue(Math.max(sinceMs, barrier.progressAt) + draft.deadlineMs);
+        const isLate = this.router.isOverdue(Math.max(sinceMs, barrier.progressAt) + draft.deadlineMs);
         if (isLate) reject(lateError(draft));
         return !isLate;
       });

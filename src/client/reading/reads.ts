@@ -8,20 +8,20 @@ import type { ReadOptions } from '../calls/options.js';
 import type { Kept, Lease } from '../calls/response.js';
 import { isForNear, type Near } from '../near/near.js';
 import type { RequestParts, Requests } from '../requests/requests.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import type { EntryOptions, GetOptions } from '../tags/call-options.js';
 import type { TagRead } from '../tags/marker-read.js';
 import { parseTags } from '../tags/options.js';
 import type { Tags } from '../tags/tags.js';
 import { ON_UNUSABLE, type OnUnusable, type ReadCounts, type ReadNote } from './counts.js';
-import { askingOf, type Judged, type Opener, type Opening, WRAPPER_ONLY } from './opener.js';
+import { askingOf, type Judged, type Opening, type ValueResolver, WRAPPER_ONLY } from './value-resolver.js';
 
 /** The parts of a client that reads need. */
 export interface ReadParts extends RequestParts {
-  readonly fleet: Fleet;
+  readonly router: RequestRouter;
   readonly near: Near | undefined;
   readonly tags: Tags;
-  readonly opener: Opener;
+  readonly resolver: ValueResolver;
   readonly counts: ReadCounts;
 }
 
@@ -66,7 +66,7 @@ export class Reads {
     const near = this.#nearFor(draft, options);
     const opening = this.#opening(draft, options, near !== undefined, scope, markers);
     const known = resultKind === ResultKind.ENTRY ? options?.known : undefined;
-    const reading = known ? this.parts.opener.withKnown(opening, scope, known) : opening;
+    const reading = known ? this.parts.resolver.withKnown(opening, scope, known) : opening;
     // A hit of getOrSet has been counted by Near.fresh.
     const kept = near?.wrapped(draft.key, resultKind === ResultKind.VALUE);
     if (kept) return this.#openKept(kept, reading, signal, note) as Promise<T>;
@@ -78,7 +78,7 @@ export class Reads {
     } else found = near.read(draft.key, () => this.#ask(key, flags, options));
     const result = found.then((it) => {
       const deadlineAt = bulk === undefined ? reading.deadlineAt : bulk.progressAt + deadlineMs;
-      return this.parts.opener.open(it, deadlineAt > reading.deadlineAt ? { ...reading, deadlineAt } : reading);
+      return this.parts.resolver.open(it, deadlineAt > reading.deadlineAt ? { ...reading, deadlineAt } : reading);
     });
     return (signal === undefined ? result : abortable(result, signal)) as Promise<T>;
   }
@@ -92,7 +92,7 @@ export class Reads {
       const draft = this.requests.read(key, 0, ResultKind.VALUE, options);
       const reading = this.#opening(draft, undefined, true, this.prefix);
       if (isKept) return this.#openKept(kept, reading, options?.signal, note);
-      const result = Promise.resolve(this.parts.opener.open(kept, reading));
+      const result = Promise.resolve(this.parts.resolver.open(kept, reading));
       return options?.signal === undefined ? result : abortable(result, options.signal);
     };
     const hit = options?.uncounted ? undefined : () => this.parts.counts.nearHit(fullKey, note);
@@ -101,8 +101,8 @@ export class Reads {
 
   /** The value of a wrapped item of the near cache. */
   #openKept(kept: Kept, reading: Opening, signal: AbortSignal | undefined, note?: ReadNote): Promise<unknown> {
-    const { opener, counts } = this.parts;
-    const result = Promise.resolve(opener.open(kept, { ...reading, isKept: true })).then((value) => {
+    const { resolver, counts } = this.parts;
+    const result = Promise.resolve(resolver.open(kept, { ...reading, isKept: true })).then((value) => {
       if (reading.resultKind === ResultKind.FRESHNESS) return { ...(value as Judged), isKept: true };
       if (value !== undefined && reading.purpose !== Purpose.OWN) counts.nearHit(reading.key, note);
       return value;
@@ -127,10 +127,10 @@ export class Reads {
     scope: string,
     markers?: TagRead[],
   ): Opening {
-    const { fleet, tags: client } = this.parts;
+    const { router, tags: client } = this.parts;
     const { flags, resultKind, encoding: purpose } = draft;
     const key = typeof draft.key === 'string' ? draft.key : Buffer.from(draft.key);
-    const deadlineAt = fleet.now + draft.deadlineMs;
+    const deadlineAt = router.now + draft.deadlineMs;
     const mayBeStale = options?.stale === true && resultKind === ResultKind.ENTRY;
     const onUnusable = onUnusableOf(options);
     if (options?.tags === undefined)

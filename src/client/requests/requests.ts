@@ -33,7 +33,7 @@ export interface RequestParts {
   readonly settings: CallDefaults;
   readonly queues: KeyQueues;
   readonly near: Outdated | undefined;
-  readonly opener: { forCall(): Decoder };
+  readonly resolver: { forCall(): Decoder };
 }
 
 interface CountedOptions extends ReadOptions {
@@ -47,7 +47,7 @@ const DRAFT_USES_MAX = 512;
 export class Requests {
   readonly #queues: KeyQueues;
   readonly #settings: CallDefaults;
-  readonly #opener: RequestParts['opener'];
+  readonly #resolver: RequestParts['resolver'];
   readonly #near: Outdated | undefined;
   /** The reads and loads of getOrSet. */
   readonly #flights: Outdated;
@@ -57,11 +57,11 @@ export class Requests {
   #draft = new Draft();
   #draftUses = 0;
 
-  constructor({ settings, queues, near, opener }: RequestParts, flights: Outdated, prefix: string, areSteps = false) {
+  constructor({ settings, queues, near, resolver }: RequestParts, flights: Outdated, prefix: string, areSteps = false) {
     this.#areSteps = areSteps;
     this.#queues = queues;
     this.#settings = settings;
-    this.#opener = opener;
+    this.#resolver = resolver;
     this.#near = near;
     this.#flights = flights;
     this.#prefix = prefix;
@@ -78,7 +78,7 @@ export class Requests {
     draft.encoding = 0;
     draft.extrasBytes = 0;
     draft.value = undefined;
-    draft.sequel = draft.tracker = undefined;
+    draft.followUp = draft.tracker = undefined;
     draft.isUnordered = this.#areSteps;
     draft.bulk = this.#queues.bulk;
     return draft;
@@ -90,7 +90,7 @@ export class Requests {
     // The reads among the steps decide on a write, so they need the leader.
     draft.mayHedge = !this.#areSteps;
     draft.encoding = purposeOf(flags, resultKind, options);
-    draft.decoder = this.#opener.forCall();
+    draft.decoder = this.#resolver.forCall();
     draft.flags = flags | readFlags(options?.read, this.#settings.readFlags);
     return draft;
   }

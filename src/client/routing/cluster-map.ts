@@ -24,9 +24,9 @@ import { CopyChoice } from './copy-choice.js';
 import { type HandOver, isFromSlowNode } from './hand-overs.js';
 import { Identity } from './identity.js';
 import { LeavingLinks } from './leaving.js';
-import type { FleetSettings } from './options.js';
+import type { RouterSettings } from './options.js';
 import { Refresher } from './refresher.js';
-import { parsePushed, type RouteMember, Routes, type Topology } from './router.js';
+import { parsePushed, type RouteMember, Routes, type Topology } from './routes.js';
 import { SeedLinks } from './seed-links.js';
 import { Waiters } from './waiters.js';
 import { Watches } from './watches.js';
@@ -82,7 +82,7 @@ export class ClusterMap {
   isClosed = false;
 
   constructor(
-    private readonly settings: FleetSettings,
+    private readonly settings: RouterSettings,
     private readonly events: ClusterEvents,
     deadlines: Deadlines,
     random: () => number,

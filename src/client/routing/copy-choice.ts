@@ -7,7 +7,7 @@
 import type { Slot } from '../../ring/index.js';
 import type { NodeLink } from '../connection/link.js';
 import { isMuchSlower } from '../connection/round-trip.js';
-import type { Routes } from './router.js';
+import type { Routes } from './routes.js';
 
 /** Added to a copy's latency in milliseconds and its requests in flight. Each outweighs all smaller ones together. */
 const SLOW_COST = 4_000_000;

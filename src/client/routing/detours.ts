@@ -13,7 +13,7 @@ import { slotOf } from '../../ring/index.js';
 import { type Call, ReadFlag } from '../calls/call.js';
 import { CopyRead, type Quota } from '../calls/copy-read.js';
 import { copyResponseOf, epochOf, respondWith } from '../calls/response.js';
-import type { MishapKind } from '../calls/retry.js';
+import type { RetryReasonKind } from '../calls/retry.js';
 import type { NodeLink } from '../connection/link.js';
 import type { ClusterMap } from './cluster-map.js';
 
@@ -46,7 +46,7 @@ export class Detours {
    * The copies for a call that its leader refused or lost. During a graceful stop the call waits for the next leader
    * while it has time, because the other copies may lack the last writes of the stopping one.
    */
-  copiesAfter(call: Call, kind: MishapKind, msLeft: number): readonly Quota<NodeLink>[] | undefined {
+  copiesAfter(call: Call, kind: RetryReasonKind, msLeft: number): readonly Quota<NodeLink>[] | undefined {
     const mayDetour = msLeft > 0 && (kind === 'notReady' || (kind === 'lost' && call.level !== ReadFlag.NEAREST));
     if (!mayDetour || !call.isOrdinaryRead) return undefined;
     const waits = kind === 'notReady' && msLeft > DETOUR_RESERVE_MS && this.map.hasStoppingCopy(slotOf(call.key));

@@ -6,7 +6,7 @@
 import { Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { closedError } from '../base/errors.js';
 import { rawDraft } from '../calls/call.js';
-import type { Fleet } from './fleet.js';
+import type { RequestRouter } from './request-router.js';
 
 /** The result of `health()`. */
 export interface Health {
@@ -22,24 +22,28 @@ interface NodeStats {
 }
 
 /** Never rejects: errors become problems. */
-export async function checkHealth(fleet: Fleet, deadlineMs: number): Promise<Health> {
-  const deadlineAt = fleet.now + deadlineMs;
+export async function checkHealth(router: RequestRouter, deadlineMs: number): Promise<Health> {
+  const deadlineAt = router.now + deadlineMs;
   try {
-    if (fleet.isClosing) throw closedError();
-    await fleet.known(deadlineMs);
+    if (router.isClosing) throw closedError();
+    await router.known(deadlineMs);
   } catch (error) {
     return { ok: false, problems: [(error as Error).message] };
   }
-  const msLeft = Math.max(1, fleet.msLeft(deadlineAt));
-  const found = await Promise.all(fleet.leaders.map((name) => problemOf(fleet, name, msLeft)));
+  const msLeft = Math.max(1, router.msLeft(deadlineAt));
+  const found = await Promise.all(router.leaders.map((name) => problemOf(router, name, msLeft)));
   const problems = found.filter((problem) => problem !== undefined);
   return { ok: problems.length === 0, problems };
 }
 
-async function problemOf(fleet: Fleet, name: string | undefined, deadlineMs: number): Promise<string | undefined> {
+async function problemOf(
+  router: RequestRouter,
+  name: string | undefined,
+  deadlineMs: number,
+): Promise<string | undefined> {
   if (name === undefined) return 'some slots have no leader';
   try {
-    const { value } = (await fleet.issueTo(name, rawDraft(Opcode.STATS, deadlineMs))) as ResponseFrame;
+    const { value } = (await router.issueTo(name, rawDraft(Opcode.STATS, deadlineMs))) as ResponseFrame;
     const { takingOverSlots = 0, isFenced } = JSON.parse(value.toString()) as NodeStats;
     if (isFenced) return `node ${name}: it has lost its lease, and refuses writes`;
     return takingOverSlots > 0 ? `node ${name}: failover of ${takingOverSlots} slots is under way` : undefined;

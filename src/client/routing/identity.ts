@@ -10,7 +10,7 @@
 import { Opcode, type ResponseFrame, requestFrame, Status } from '../../protocol/index.js';
 import { HELLO_ID, type Welcome } from '../connection/credentials.js';
 import type { Kinship } from '../connection/link-events.js';
-import { parseTopology, type RouteMember, type Topology } from './router.js';
+import { parseTopology, type RouteMember, type Topology } from './routes.js';
 
 /** How often a node is asked for its topology while the client's first one is still on its way. */
 const ASKS_MAX = 3;

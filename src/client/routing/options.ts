@@ -15,7 +15,7 @@ export interface RoutingOptions {
 }
 
 export type RoutingSettings = Readonly<ReturnType<typeof routingSettingsOf>>;
-export type FleetSettings = ConnectionSettings & RoutingSettings & Pick<CallDefaults, 'deadlineMs'>;
+export type RouterSettings = ConnectionSettings & RoutingSettings & Pick<CallDefaults, 'deadlineMs'>;
 
 const CONNECT_DEADLINE_MS_DEFAULT = 5_000;
 

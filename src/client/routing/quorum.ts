@@ -1,6 +1,6 @@
 /** Whether the cluster has the members for calls at `quorum`. */
 
-import type { Topology } from './router.js';
+import type { Topology } from './routes.js';
 
 /**
  * - `enough`: a majority of a key's copies can answer.

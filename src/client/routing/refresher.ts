@@ -5,7 +5,7 @@ import { HengeError } from '../base/errors.js';
 import { clearInterval, setInterval, setTimeout } from '../base/timers.js';
 import { rawDraft } from '../calls/call.js';
 import type { NodeLink } from '../connection/link.js';
-import { parseTopology, type Topology } from './router.js';
+import { parseTopology, type Topology } from './routes.js';
 
 const DEADLINE_MS = 1_000;
 /** The deadline for a distant node: a new TCP connection needs several round trips for two slot tables. */

@@ -6,9 +6,9 @@
 import { Horizon, Opcode, RequestFlag, Status } from '../../protocol/index.js';
 import { abortError } from '../base/abort.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
-import { Mark, type Sequel } from '../calls/call.js';
+import { type FollowUp, Mark } from '../calls/call.js';
 import { spreadOf } from '../large/keys.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import { askForStep, nodesOf, type Step } from './walk.js';
 
 const CURSOR_AT = 0;
@@ -36,48 +36,48 @@ interface Progress {
 
 const START: Progress = { cursor: 0n, horizon: 0n, deleted: 0 };
 /** A stalled worker may yet run the lost request, and delete later writes. The caller must know, as after any write. */
-const REPEATED_MARK: Sequel = {
+const REPEATED_MARK: FollowUp = {
   isNeeded: (call, status) => call.is(Mark.LOST) && status === Status.OK,
   run: () => Promise.reject(new HengeError('CONNECTION_LOST', 'its connection broke, so it may run a second time')),
 };
 
 /** The default deadline of the first step, which waits for every present node. Calls do not measure a demoted one. */
-export function markMsOf(fleet: Fleet, deadlineMs: number): number {
-  const present = fleet.topology?.members.filter(({ state }) => state !== 'away') ?? [];
-  if (present.some(({ isDemoted }) => isDemoted)) return Math.max(deadlineMs, fleet.failoverMs);
-  const roundTripsMs = present.map(({ name }) => fleet.linkNamed(name)?.roundTrip.lastingMs ?? 0);
+export function markMsOf(router: RequestRouter, deadlineMs: number): number {
+  const present = router.topology?.members.filter(({ state }) => state !== 'away') ?? [];
+  if (present.some(({ isDemoted }) => isDemoted)) return Math.max(deadlineMs, router.failoverMs);
+  const roundTripsMs = present.map(({ name }) => router.linkNamed(name)?.roundTrip.lastingMs ?? 0);
   return deadlineMs + Math.ceil(MARK_ROUND_TRIPS * Math.max(0, ...roundTripsMs));
 }
 
 /** Also deletes the chunks that ignore a hash tag in the prefix. Resolves to the number of keys. */
-export async function clearWithChunks(fleet: Fleet, clear: Clear): Promise<number> {
+export async function clearWithChunks(router: RequestRouter, clear: Clear): Promise<number> {
   const prefix = spreadOf(clear.prefix);
-  const clearing = prefix === undefined ? undefined : clearAll(fleet, { ...clear, prefix, marked: undefined });
+  const clearing = prefix === undefined ? undefined : clearAll(router, { ...clear, prefix, marked: undefined });
   await clearing?.catch((error: HengeError) => {
     // A user without a right to such chunks has written none.
     if (error.code !== 'REFUSED') throw error;
   });
-  return clearAll(fleet, clear);
+  return clearAll(router, clear);
 }
 
-async function clearAll(fleet: Fleet, clear: Clear): Promise<number> {
-  const nodes = await nodesOf(fleet, clear.deadlineMs);
+async function clearAll(router: RequestRouter, clear: Clear): Promise<number> {
+  const nodes = await nodesOf(router, clear.deadlineMs);
   if (clear.signal?.aborted) throw abortError(clear.signal, false);
   try {
-    const [first, begun] = await begin(fleet, nodes, clear);
+    const [first, begun] = await begin(router, nodes, clear);
     const isMarked = begun.horizon === BigInt(Horizon.ALL_MARKED);
     if (isMarked) clear.marked?.();
     // The first step may have waited for a failover, of which this client has not heard yet. A node that is away
     // leaves the mark to the present ones, which this client must then know.
-    if (!isMarked || nodes.some((node) => isDoubtful(fleet, node))) await fleet.fetchTopology();
-    const present = await nodesOf(fleet, clear.deadlineMs);
+    if (!isMarked || nodes.some((node) => isDoubtful(router, node))) await router.fetchTopology();
+    const present = await nodesOf(router, clear.deadlineMs);
     if (!isMarked && present.length === 0) throw nobodyPresent();
     // A node that leads nothing has no keys to count.
-    const counting = present.filter((node) => !isMarked || !fleet.isIdle(node));
+    const counting = present.filter((node) => !isMarked || !router.isIdle(node));
     const finishing = counting.map((node) =>
-      finish(fleet, node, clear, isMarked || node === first ? begun : START).catch(async (error: HengeError) => {
+      finish(router, node, clear, isMarked || node === first ? begun : START).catch(async (error: HengeError) => {
         // A node that has the mark sweeps by itself, and one that is away gets it later. Only their counts are missing.
-        if (error.retryable && (isMarked || !(await nodesOf(fleet, clear.deadlineMs)).includes(node))) return 0;
+        if (error.retryable && (isMarked || !(await nodesOf(router, clear.deadlineMs)).includes(node))) return 0;
         throw error;
       }),
     );
@@ -91,7 +91,7 @@ async function clearAll(fleet: Fleet, clear: Clear): Promise<number> {
   }
 }
 
-const isDoubtful = (fleet: Fleet, node: string): boolean => fleet.linkNamed(node)?.isDoubtful === true;
+const isDoubtful = (router: RequestRouter, node: string): boolean => router.linkNamed(node)?.isDoubtful === true;
 
 const nobodyPresent = (): HengeError => new HengeError('UNREACHABLE', 'no member of the cluster is present');
 
@@ -101,37 +101,42 @@ const whyNotReady = ({ ackFlags }: Clear): [HengeErrorCode, string] =>
     : ['NOT_ENOUGH_REPLICAS', 'a node was out of reach until the deadline, or too few are present for this level'];
 
 /** Sends the first step to a node, and to another one if that node goes away meanwhile. */
-async function begin(fleet: Fleet, nodes: readonly string[], clear: Clear): Promise<[node: string, Progress]> {
-  const node = nodes.find((one) => !fleet.isSlow(one)) ?? nodes.find((one) => !isDoubtful(fleet, one)) ?? nodes[0];
+async function begin(router: RequestRouter, nodes: readonly string[], clear: Clear): Promise<[node: string, Progress]> {
+  const node = nodes.find((one) => !router.isSlow(one)) ?? nodes.find((one) => !isDoubtful(router, one)) ?? nodes[0];
   if (node === undefined) throw nobodyPresent();
-  const link = fleet.linkNamed(node);
+  const link = router.linkNamed(node);
   try {
-    return [node, await advance(fleet, node, { ...clear, deadlineMs: clear.markMs ?? clear.deadlineMs }, START)];
+    return [node, await advance(router, node, { ...clear, deadlineMs: clear.markMs ?? clear.deadlineMs }, START)];
   } catch (error) {
-    const present = await nodesOf(fleet, clear.deadlineMs);
+    const present = await nodesOf(router, clear.deadlineMs);
     // A node that has left and joined again has another link.
-    if (present.includes(node) && fleet.linkNamed(node) === link) throw error;
+    if (present.includes(node) && router.linkNamed(node) === link) throw error;
     const others = nodes.filter((other) => present.includes(other));
-    return begin(fleet, others, clear);
+    return begin(router, others, clear);
   }
 }
 
-async function finish(fleet: Fleet, node: string, clear: Clear, from: Progress): Promise<number> {
+async function finish(router: RequestRouter, node: string, clear: Clear, from: Progress): Promise<number> {
   let progress = from;
   while (progress === START || progress.cursor !== 0n) {
     if (clear.signal?.aborted) throw abortError(clear.signal, true);
-    progress = await advance(fleet, node, clear, progress);
+    progress = await advance(router, node, clear, progress);
   }
   return progress.deleted;
 }
 
-async function advance(fleet: Fleet, node: string, clear: Clear, from: Progress): Promise<Progress> {
-  const { extras } = await askForStep(fleet, node, { ...clear, opcode: Opcode.CLEAR, cursor: from.cursor }, (draft) => {
-    if (from === START) draft.sequel = REPEATED_MARK;
-    draft.flags = clear.ackFlags;
-    draft.extrasBytes = EXTRAS_BYTES;
-    draft.extrasView.setBigUint64(HORIZON_AT, from.horizon, true);
-  });
+async function advance(router: RequestRouter, node: string, clear: Clear, from: Progress): Promise<Progress> {
+  const { extras } = await askForStep(
+    router,
+    node,
+    { ...clear, opcode: Opcode.CLEAR, cursor: from.cursor },
+    (draft) => {
+      if (from === START) draft.followUp = REPEATED_MARK;
+      draft.flags = clear.ackFlags;
+      draft.extrasBytes = EXTRAS_BYTES;
+      draft.extrasView.setBigUint64(HORIZON_AT, from.horizon, true);
+    },
+  );
   return {
     cursor: extras.readBigUInt64LE(CURSOR_AT),
     horizon: extras.readBigUInt64LE(HORIZON_AT),

@@ -7,7 +7,7 @@ import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { isHidden } from '../base/reserved.js';
 import { type Draft, rawDraft } from '../calls/call.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 
 const CURSOR_AT = 0;
 const WANTED_AT = 8;
@@ -32,9 +32,9 @@ export interface Walk {
 export type Step = Pick<Walk, 'prefix' | 'deadlineMs' | 'signal'>;
 
 /** The members that can be asked for their keys. */
-export async function nodesOf(fleet: Fleet, deadlineMs: number): Promise<string[]> {
-  await fleet.known(deadlineMs);
-  const members = fleet.topology?.members ?? [];
+export async function nodesOf(router: RequestRouter, deadlineMs: number): Promise<string[]> {
+  await router.known(deadlineMs);
+  const members = router.topology?.members ?? [];
   return members.filter(({ address, state }) => address !== '' && state !== 'away').map((member) => member.name);
 }
 
@@ -43,31 +43,31 @@ export async function nodesOf(fleet: Fleet, deadlineMs: number): Promise<string[
  * is taken from its leader only. That could miss keys whose leader changes between two nodes' walks. So while members
  * change, every copy counts; and if a change began during the walk, it is repeated in that way.
  */
-export async function* scanAll(fleet: Fleet, walk: Walk): AsyncGenerator<FoundKey[]> {
-  const nodes = (await nodesOf(fleet, walk.deadlineMs)).filter((node) => !fleet.isIdle(node));
-  const before = fleet.topology;
+export async function* scanAll(router: RequestRouter, walk: Walk): AsyncGenerator<FoundKey[]> {
+  const nodes = (await nodesOf(router, walk.deadlineMs)).filter((node) => !router.isIdle(node));
+  const before = router.topology;
   const isSettled = before?.next === undefined;
   for (const node of nodes) {
     const isWanted = (key: Buffer): boolean => {
-      const leader = fleet.leaderOf(key);
+      const leader = router.leaderOf(key);
       return leader === undefined || leader === node || !nodes.includes(leader);
     };
-    yield* scanNode(fleet, node, walk, isSettled ? isWanted : () => true);
+    yield* scanNode(router, node, walk, isSettled ? isWanted : () => true);
   }
-  if (!isSettled || (await fleet.fetchTopology()).epoch === before?.epoch) return;
-  for (const node of await nodesOf(fleet, walk.deadlineMs)) yield* scanNode(fleet, node, walk, () => true);
+  if (!isSettled || (await router.fetchTopology()).epoch === before?.epoch) return;
+  for (const node of await nodesOf(router, walk.deadlineMs)) yield* scanNode(router, node, walk, () => true);
 }
 
 /** Yields one node's keys that begin with the prefix and are wanted, step by step. */
 async function* scanNode(
-  fleet: Fleet,
+  router: RequestRouter,
   node: string,
   walk: Walk,
   isWanted: (key: Buffer) => boolean,
 ): AsyncGenerator<FoundKey[]> {
   const flags = walk.values ? RequestFlag.FOR_VALUES : RequestFlag.WANT_WRAPPER;
   const isListed = (key: Buffer): boolean => key.length > 0 && !isHidden(key, walk.prefix) && isWanted(key);
-  for await (const keys of wholeKeysOf(fleet, node, walk, flags)) {
+  for await (const keys of wholeKeysOf(router, node, walk, flags)) {
     // An empty entry precedes the key of an item with tags or chunks.
     const wrapped = keys.filter((key, at) => at > 0 && keys[at - 1]?.length === 0 && isListed(key));
     const missing = await missingAmong(wrapped, walk);
@@ -87,8 +87,13 @@ async function missingAmong(keys: readonly Buffer[], { hasValue, signal }: Walk)
 }
 
 /** Yields the keys with the prefix of all copies that a node has, reserved ones too, step by step. */
-export async function* wholeKeysOf(fleet: Fleet, node: string, step: Step, flags = 0): AsyncGenerator<Buffer[]> {
-  const steps = stepsOf(fleet, node, step, (draft) => {
+export async function* wholeKeysOf(
+  router: RequestRouter,
+  node: string,
+  step: Step,
+  flags = 0,
+): AsyncGenerator<Buffer[]> {
+  const steps = stepsOf(router, node, step, (draft) => {
     draft.flags = flags;
     draft.extrasBytes = 10;
     draft.extrasView.setUint16(WANTED_AT, Limit.SCAN_KEYS_MAX, true);
@@ -114,11 +119,11 @@ export function skipHash(error: unknown): undefined {
 }
 
 /** Asks a node for one step after the other, until its cursor is 0. */
-async function* stepsOf(fleet: Fleet, node: string, step: Step, fill: Fill): AsyncGenerator<ResponseFrame> {
+async function* stepsOf(router: RequestRouter, node: string, step: Step, fill: Fill): AsyncGenerator<ResponseFrame> {
   let cursor = 0n;
   do {
     if (step.signal?.aborted) throw abortError(step.signal, false);
-    const response = await askForStep(fleet, node, { ...step, opcode: Opcode.SCAN, cursor }, fill);
+    const response = await askForStep(router, node, { ...step, opcode: Opcode.SCAN, cursor }, fill);
     cursor = response.extras.readBigUInt64LE(CURSOR_AT);
     yield response;
   } while (cursor !== 0n);
@@ -128,7 +133,7 @@ async function* stepsOf(fleet: Fleet, node: string, step: Step, fill: Fill): Asy
 type Fill = (draft: Draft) => void;
 
 export async function askForStep(
-  fleet: Fleet,
+  router: RequestRouter,
   node: string,
   { opcode, cursor, prefix, deadlineMs }: Step & { readonly opcode: number; readonly cursor: bigint },
   fill: Fill,
@@ -137,7 +142,7 @@ export async function askForStep(
   draft.key = prefix;
   draft.extrasView.setBigUint64(CURSOR_AT, cursor, true);
   fill(draft);
-  const response = (await fleet.issueTo(node, draft)) as ResponseFrame | undefined;
+  const response = (await router.issueTo(node, draft)) as ResponseFrame | undefined;
   if (response === undefined) throw new HengeError('PROTOCOL', `node '${node}' gave no answer to a step of a walk`);
   return response;
 }

@@ -120,15 +120,15 @@ export class Invalidations {
 
   /** Tries until the deadline. False: only leaders have the invalidation. */
   async #persist(job: Job, deadlineAt: () => number): Promise<boolean> {
-    const { fleet } = this.store;
+    const { router } = this.store;
     for (;;) {
       try {
-        if (fleet.topology === undefined) await fleet.known(msLeft(fleet, deadlineAt()));
+        if (router.topology === undefined) await router.known(msLeft(router, deadlineAt()));
         const { copies } = this.store;
         await this.#write(job, copies === 'enough' ? 'quorum' : 'one', deadlineAt());
         if (copies === 'enough' || this.store.copies === copies) return copies !== 'short';
       } catch (error) {
-        if (!isPassing(error) || fleet.isCutOff || deadlineAt() - fleet.now <= 2 * RETRY_MS) throw error;
+        if (!isPassing(error) || router.isCutOff || deadlineAt() - router.now <= 2 * RETRY_MS) throw error;
         // Other clients read from the leaders, and need not wait for the missing copies.
         if (error.code === 'NOT_ENOUGH_REPLICAS') await this.#write(job, 'one', deadlineAt()).catch(() => undefined);
         await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
@@ -139,7 +139,7 @@ export class Invalidations {
   async #write({ scope, tags, staleMs, isLocal }: Job, ack: AckLevel, deadlineAt: number): Promise<void> {
     const { store } = this;
     const level = { ack, local: isLocal };
-    const soon = (): number => Math.min(deadlineAt, store.fleet.now + STEP_MS);
+    const soon = (): number => Math.min(deadlineAt, store.router.now + STEP_MS);
     const moment = (await store.set(clockKey(scope), '', { ttl: CLOCK_TTL_MS, ack }, soon())) as string;
     const groups = new Set(tags.map((tag) => groupKey(scope, tag)));
     await Promise.all(Array.from(groups, (key) => store.delete(key, level, soon())));
@@ -205,7 +205,7 @@ export class Invalidations {
 
   #repeatSoon(): void {
     if (this.#endTimer !== undefined || this.#isClosed || this.#debts.size === 0) return;
-    this.#endTimer = this.store.fleet.every(REPEAT_MS, async () => {
+    this.#endTimer = this.store.router.every(REPEAT_MS, async () => {
       this.#endTimer?.();
       await this.#repeat();
       this.#endTimer = undefined;
@@ -216,7 +216,7 @@ export class Invalidations {
   /** A repeated invalidation ends the values at once, even if the call only made them stale. */
   async #repeat(): Promise<void> {
     const byScope = new Map<string, Debt[]>();
-    const { copies, fleet } = this.store;
+    const { copies, router } = this.store;
     for (const debt of this.#debts.values()) {
       if (!debt.isFailed && copies === 'short') continue;
       const group = `${debt.isLocal} ${debt.scope}`;
@@ -226,7 +226,7 @@ export class Invalidations {
     const repeats = Array.from(byScope.values(), async (debts) => {
       const { scope, isLocal } = debts[0] as Debt;
       const job = { scope, tags: debts.map((debt) => debt.tag), staleMs: 0, isLocal };
-      const deadlineAt = fleet.now + 2 * STEP_MS;
+      const deadlineAt = router.now + 2 * STEP_MS;
       const isConfirmed = await this.#persist(job, () => deadlineAt);
       for (const tag of job.tags) this.store.near?.forget(tagKey(scope, tag));
       this.#settle(debts);

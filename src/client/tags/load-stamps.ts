@@ -14,7 +14,7 @@
  */
 
 import { turns } from '../base/timers.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import type { Clock, ClockReading } from './clock.js';
 import { explained } from './markers.js';
 
@@ -72,7 +72,7 @@ export class LoadStamps {
   #hasAddedTags = false;
 
   constructor(
-    private readonly fleet: Fleet,
+    private readonly router: RequestRouter,
     private readonly clock: Clock,
   ) {}
 
@@ -81,7 +81,7 @@ export class LoadStamps {
     const scope = this.#scopes.get(name);
     if (scope?.newest !== undefined) {
       if (scope.newest.number > this.sent) return;
-      if (this.#mayReuse(scope.last?.stamp) && this.fleet.now - scope.newest.at < RENEW_MS) return;
+      if (this.#mayReuse(scope.last?.stamp) && this.router.now - scope.newest.at < RENEW_MS) return;
     }
     if (scope !== undefined && scope.readsAhead > 0) scope.readsAhead--;
     else if (!this.#takeSpareRead(scope?.last?.stamp)) return;
@@ -110,7 +110,7 @@ export class LoadStamps {
     if (expectsTags) scope.isTaggedReadDue = true;
     else scope.readsAhead = READS_AHEAD;
     if (last?.stamp !== undefined && (isOwn(last) || (!expectsTags && this.#mayReuse(last.stamp)))) {
-      const ageMs = this.fleet.now - last.at;
+      const ageMs = this.router.now - last.at;
       if (ageMs >= RENEW_MS && ageMs < REUSE_MS_MAX) this.renew(name, deadlineMs);
       if (ageMs < REUSE_MS_MAX) return last.stamp;
     }
@@ -120,7 +120,7 @@ export class LoadStamps {
 
   renew(name: string, deadlineMs: number): void {
     const newest = this.#scopes.get(name)?.newest;
-    const isDue = newest === undefined || (newest.stamp !== undefined && this.fleet.now - newest.at >= RENEW_MS);
+    const isDue = newest === undefined || (newest.stamp !== undefined && this.router.now - newest.at >= RENEW_MS);
     if (isDue) this.#read(name, deadlineMs);
   }
 
@@ -145,7 +145,7 @@ export class LoadStamps {
   #takeSpareRead(last: LoadStamp | undefined): boolean {
     const isUseful = last === undefined || (!('error' in last) && (this.#begun < READS_AHEAD || this.#mayReuse(last)));
     if (!isUseful) return false;
-    const { now } = this.fleet;
+    const { now } = this.router;
     if (now - this.#spareReads.since >= RENEW_MS) this.#spareReads = { count: 0, since: now };
     return this.#spareReads.count++ < SPARE_READS_MAX;
   }
@@ -161,7 +161,7 @@ export class LoadStamps {
 
   #read(name: string, deadlineMs: number): Read {
     const scope = this.#scopeOf(name);
-    const at = this.fleet.now;
+    const at = this.router.now;
     const end = (stamp: LoadStamp): LoadStamp => {
       read.stamp = stamp;
       scope.last = read;

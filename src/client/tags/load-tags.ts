@@ -1,7 +1,7 @@
 /** The tags of one run of a loader: those of the call, those that the loader adds, and the moment before it began. */
 
 import type { Tagging } from '../codec/envelope.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import type { LoadStamp, StampRequest } from './load-stamps.js';
 import type { TagRead } from './marker-read.js';
 import { NEVER, parseTags } from './options.js';
@@ -25,7 +25,7 @@ export class LoadTags {
   #hasWarned = false;
 
   constructor(
-    private readonly parts: { readonly fleet: Fleet; readonly tags: Tags },
+    private readonly parts: { readonly router: RequestRouter; readonly tags: Tags },
     private readonly request: StampRequest,
     private readonly given: readonly string[] | undefined,
   ) {
@@ -123,7 +123,7 @@ export class LoadTags {
 
   /** The deadline of a step that begins now. */
   get #deadlineAt(): number {
-    return this.parts.fleet.now + this.request.deadlineMs;
+    return this.parts.router.now + this.request.deadlineMs;
   }
 }
 

@@ -9,8 +9,8 @@ import { putSetOptions } from '../calls/extras.js';
 import { ackFlags, localFlag, type StoreOptions, type WriteOptions } from '../calls/options.js';
 import type { Entry, Kept, Lease } from '../calls/response.js';
 import type { Near } from '../near/near.js';
-import type { Fleet } from '../routing/fleet.js';
 import { type Copies, copiesOf } from '../routing/quorum.js';
+import type { RequestRouter } from '../routing/request-router.js';
 
 /** How often requests that wait for room look for it. */
 const WAIT_MS = 1;
@@ -21,14 +21,14 @@ export class MarkerStore {
   #waiting: { readonly key: Key; readonly deadlineAt: number; send(): void }[] = [];
 
   constructor(
-    readonly fleet: Fleet,
+    readonly router: RequestRouter,
     readonly near: Near | undefined,
   ) {
     this.#draft.mayHedge = false;
   }
 
   get copies(): Copies {
-    return copiesOf(this.fleet.topology);
+    return copiesOf(this.router.topology);
   }
 
   /** The level of a read that must see every invalidation that has ended. */
@@ -84,7 +84,7 @@ export class MarkerStore {
 
   /** One call may need thousands of markers. They wait for room, and leave half of each pipeline to other requests. */
   #send<T>(draft: Draft, deadlineAt: number): Promise<T> {
-    if (!this.fleet.isCrowded(draft.key)) return this.#issue(draft, deadlineAt);
+    if (!this.router.isCrowded(draft.key)) return this.#issue(draft, deadlineAt);
     const copy = copyOfDraft(draft);
     return new Promise((resolve) => {
       const send = (): void => resolve(this.#issue<T>(copy, deadlineAt));
@@ -94,9 +94,9 @@ export class MarkerStore {
 
   /** A request that is past its deadline fails without being sent. */
   readonly #sendWaiting = (): void => {
-    const { now } = this.fleet;
+    const { now } = this.router;
     this.#waiting = this.#waiting.filter(({ key, deadlineAt, send }) => {
-      if (deadlineAt > now && this.fleet.isCrowded(key)) return true;
+      if (deadlineAt > now && this.router.isCrowded(key)) return true;
       send();
       return false;
     });
@@ -105,8 +105,8 @@ export class MarkerStore {
 
   #issue<T>(draft: Draft, deadlineAt: number): Promise<T> {
     try {
-      draft.deadlineMs = msLeft(this.fleet, deadlineAt);
-      return this.fleet.issue(draft) as Promise<T>;
+      draft.deadlineMs = msLeft(this.router, deadlineAt);
+      return this.router.issue(draft) as Promise<T>;
     } catch (error) {
       return Promise.reject(error);
     }
@@ -114,8 +114,8 @@ export class MarkerStore {
 }
 
 /** The deadline of a call's next request. @throws HengeError DEADLINE */
-export function msLeft(fleet: Fleet, deadlineAt: number): number {
-  const ms = Math.ceil(fleet.msLeft(deadlineAt));
+export function msLeft(router: RequestRouter, deadlineAt: number): number {
+  const ms = Math.ceil(router.msLeft(deadlineAt));
   if (ms > 0) return ms;
   throw new HengeError('DEADLINE', 'the deadline passed between two requests of the call');
 }

@@ -26,7 +26,7 @@ export function setTagged(
   options: SetOptions,
   steps: Steps | undefined,
 ): Promise<unknown> {
-  const { fleet, settings } = parts;
+  const { router, settings } = parts;
   const tags = [...new Set(parseTags(options.tags === undefined ? [] : options.tags))];
   const given = options.stamp === undefined ? undefined : momentOf(options.stamp, scope);
   const envelope = { scopeBytes: Buffer.byteLength(scope), moment: NEVER, tags, encoding: plain.encoding };
@@ -35,7 +35,7 @@ export function setTagged(
   const draft = Object.assign(copyOfDraft(plain), { encoding: Encoding.TAGGED, value: bytes });
   const protectMs = options.protect ? parseTtl(options.ttl ?? settings.ttlMs) : 0;
   const prepare = async (): Promise<void> => {
-    const deadlineAt = fleet.now + draft.deadlineMs;
+    const deadlineAt = router.now + draft.deadlineMs;
     const stamped = parts.tags.momentFor(scope, given, deadlineAt);
     const reads = parts.tags.prepare(scope, tags, deadlineAt);
     const [moment] = await Promise.all([
@@ -43,7 +43,7 @@ export function setTagged(
       protectMs > 0 ? parts.tags.protect({ scope, tags, ttlMs: protectMs }, reads, deadlineAt) : allEnded(reads),
     ]);
     putMoment(bytes, moment);
-    draft.deadlineMs = msLeft(fleet, deadlineAt);
+    draft.deadlineMs = msLeft(router, deadlineAt);
   };
   return requests.send(draft, options, { ...steps, prepare });
 }

@@ -4,7 +4,7 @@ import type { HengeError } from '../base/errors.js';
 import { turns } from '../base/timers.js';
 import { type Call, ReadFlag } from '../calls/call.js';
 import type { Near } from '../near/near.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import { Clock, DEADLINE_SLACK_MS } from './clock.js';
 import { Invalidations, type Job } from './invalidations.js';
 import { LoadStamps } from './load-stamps.js';
@@ -41,13 +41,13 @@ export class Tags {
   readonly #stamping = new Set<Promise<unknown>>();
 
   constructor(
-    private readonly fleet: Fleet,
+    private readonly router: RequestRouter,
     private readonly near: Near | undefined,
     unconfirmed: (tags: readonly string[], error: HengeError) => void,
   ) {
-    this.#store = new MarkerStore(fleet, near);
+    this.#store = new MarkerStore(router, near);
     this.clock = new Clock(this.#store);
-    this.loadStamps = new LoadStamps(fleet, this.clock);
+    this.loadStamps = new LoadStamps(router, this.clock);
     this.invalidations = new Invalidations(this.#store, this.clock, unconfirmed);
   }
 
@@ -75,14 +75,14 @@ export class Tags {
    * half of the time left at most, since the value is safe without them.
    */
   prepare(scope: string, tags: readonly string[], callEndsAt: number): TagRead[] {
-    const asking = { level: ReadFlag.PRIMARY, deadlineAt: (this.fleet.now + callEndsAt) / 2, isNear: false };
+    const asking = { level: ReadFlag.PRIMARY, deadlineAt: (this.router.now + callEndsAt) / 2, isNear: false };
     return tags.map((tag) => this.#read(scope, tag, asking));
   }
 
   /** Protects the markers of a protected value, once `reads` have stored them. Never rejects. */
   async protect(value: ProtectedValue, reads: readonly TagRead[], callEndsAt: number): Promise<void> {
     const { scope, tags, ttlMs } = value;
-    const deadlineAt = (this.fleet.now + callEndsAt) / 2;
+    const deadlineAt = (this.router.now + callEndsAt) / 2;
     await allEnded(reads);
     await Promise.all(reads.map((read) => read.refill?.stored));
     await Promise.allSettled(tags.map((tag) => protectMarker(this.#store, tagKey(scope, tag), ttlMs, deadlineAt)));
@@ -111,10 +111,10 @@ export class Tags {
       return new MarkerRead(text, refill);
     }
     const level = asking.level === ReadFlag.QUORUM ? ReadFlag.QUORUM : ReadFlag.PRIMARY;
-    const isCrowded = this.fleet.isCrowded(key);
+    const isCrowded = this.router.isCrowded(key);
     const text = store.text(key, level, deadlineAt);
     // On a crowded link the request waits in the store, and has no call yet.
-    const call = isCrowded ? undefined : this.fleet.sharedReads.last;
+    const call = isCrowded ? undefined : this.router.sharedReads.last;
     const read = new MarkerRead(text, refill);
     if (call === undefined) return read;
     let recent = this.#recent.get(scope);

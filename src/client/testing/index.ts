@@ -5,48 +5,48 @@ import { parseDuration } from '../base/times.js';
 import { type ConnectOptions, Henge, type HengeErrorCode, type Ttl } from '../index.js';
 import { optionsOf } from '../options.js';
 import { MemoryCarrier } from './memory-carrier.js';
-import { MemoryFleet } from './memory-fleet.js';
+import { MemoryRouter } from './memory-router.js';
 
 /** A client whose cache is in this process. It has all methods of a client, and some for tests. */
 export type { FakeHenge };
 
 class FakeHenge extends Henge {
-  readonly #fleet: MemoryFleet;
+  readonly #router: MemoryRouter;
   readonly #carrier: MemoryCarrier;
 
   /** @internal Use fakeHenge. */
   constructor(options: ConnectOptions) {
-    let fleet: MemoryFleet | undefined;
+    let router: MemoryRouter | undefined;
     let carrier: MemoryCarrier | undefined;
     super(
       options,
       (settings, events) => {
-        fleet = new MemoryFleet(settings, events);
-        return fleet;
+        router = new MemoryRouter(settings, events);
+        return router;
       },
       (topics) => {
-        carrier = new MemoryCarrier(fleet as MemoryFleet, topics);
+        carrier = new MemoryCarrier(router as MemoryRouter, topics);
         return carrier;
       },
     );
     this.#carrier = carrier as unknown as MemoryCarrier;
-    this.#fleet = fleet as unknown as MemoryFleet;
+    this.#router = router as unknown as MemoryRouter;
   }
 
   /** Moves the cache's clock forward: items that expire within that time are gone, or stale. */
   advance(time: Ttl): void {
-    this.#fleet.advance(Math.min(parseDuration(time, 'the time to advance'), Limit.TTL_MS_MAX));
+    this.#router.advance(Math.min(parseDuration(time, 'the time to advance'), Limit.TTL_MS_MAX));
   }
 
   /** Makes every call fail with this error until `recover`. Default: UNREACHABLE, as if the cache were down. */
   fail(code: HengeErrorCode = 'UNREACHABLE'): void {
-    this.#fleet.fail(code);
+    this.#router.fail(code);
     this.#carrier.look();
   }
 
   /** Lets calls succeed again. The cache still has its items, and subscriptions get a gap. */
   recover(): void {
-    this.#fleet.recover();
+    this.#router.recover();
     this.#carrier.look();
   }
 }

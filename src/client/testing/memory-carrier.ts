@@ -5,20 +5,20 @@ import type { Carrier } from '../channels/channels.js';
 import { tooLargeError } from '../channels/refusals.js';
 import type { Topic, Topics } from '../channels/topics.js';
 import type { Encoded } from '../codec/codec.js';
-import type { MemoryFleet } from './memory-fleet.js';
+import type { MemoryRouter } from './memory-router.js';
 
 export class MemoryCarrier implements Carrier {
   readonly awaited = 0;
 
   constructor(
-    private readonly fleet: MemoryFleet,
+    private readonly router: MemoryRouter,
     private readonly topics: Topics,
   ) {}
 
   async publish(channel: Buffer, { encoding, bytes: value }: Encoded): Promise<number> {
-    const { valueBytesMax } = this.fleet;
+    const { valueBytesMax } = this.router;
     if (value.length > valueBytesMax) throw tooLargeError(value.length, valueBytesMax);
-    this.fleet.check(true);
+    this.router.check(true);
     const bytes = Buffer.concat([channel, value]);
     // Messages that are published in one go are one burst.
     queueMicrotask(() => this.topics.shared.reads++);
@@ -26,12 +26,12 @@ export class MemoryCarrier implements Carrier {
   }
 
   listen(topic: Topic): void {
-    if (!this.fleet.isCutOff) this.topics.stand(topic);
+    if (!this.router.isCutOff) this.topics.stand(topic);
   }
 
   /** Subscriptions are lost while the test makes calls fail, and get a gap when that ends. */
   look(): void {
-    if (this.fleet.isCutOff) this.topics.lose();
+    if (this.router.isCutOff) this.topics.lose();
     else for (const topic of this.topics.all) this.topics.stand(topic);
   }
 

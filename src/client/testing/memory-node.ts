@@ -97,7 +97,7 @@ export class MemoryNode {
   age(ms: number): void {
     // The client would have renewed the token of a missing clock in that time (tags/load-stamps.ts).
     const tokens = this.#tokens.keys().flatMap((id) => (id.endsWith(clockKey('')) ? [] : (this.#tokens.get(id) ?? [])));
-    // Locks have a clock of their own (memory-fleet.ts).
+    // Locks have a clock of their own (memory-router.ts).
     const items = [...this.items].filter(([id]) => !id.includes(LOCK_MARK)).map(([, item]) => item);
     for (const item of [...items, ...tokens]) {
       item.expiresAt -= ms;

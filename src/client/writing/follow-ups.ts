@@ -17,14 +17,14 @@ import { type Call, Draft, type Found, ReadFlag, ResultKind } from '../calls/cal
 import { putVersion } from '../calls/extras.js';
 import { headIn, type Job } from '../large/chunks.js';
 import { jobOf, type LargeValues } from '../large/large-values.js';
-import type { Opener, Question } from '../reading/opener.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { Question, ValueResolver } from '../reading/value-resolver.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import { msLeft } from '../tags/marker-store.js';
 
 export interface FollowUpParts {
-  readonly fleet: Fleet;
+  readonly router: RequestRouter;
   readonly large: LargeValues;
-  readonly opener: Opener;
+  readonly resolver: ValueResolver;
 }
 
 /** A write with its response. */
@@ -57,7 +57,7 @@ export class FollowUps {
 
   /** What the key of a write that is not sent yet holds. Undefined: this client cannot tell. */
   lookBefore(draft: Draft): Promise<Look | undefined> {
-    const question = questionOf(draft, this.parts.fleet.now + draft.deadlineMs);
+    const question = questionOf(draft, this.parts.router.now + draft.deadlineMs);
     return this.#look(question).catch(ignoreUnreadable);
   }
 
@@ -125,10 +125,10 @@ export class FollowUps {
 
   /** A touch that asks for the version is one of the item, whether that is a value or not. */
   async #touched(write: Write): Promise<unknown> {
-    const { large, opener } = this.parts;
+    const { large, resolver } = this.parts;
     const { draft, key, deadlineAt } = write;
     try {
-      const met = write.met ?? (await opener.wrapperOf({ key, flags: 0, deadlineAt }).catch(ignoreUnreadable));
+      const met = write.met ?? (await resolver.wrapperOf({ key, flags: 0, deadlineAt }).catch(ignoreUnreadable));
       const head = met && headIn(met);
       const isOfItem = draft.resultKind === ResultKind.STORED;
       const [isWhole, isValid] = await Promise.all([
@@ -143,10 +143,10 @@ export class FollowUps {
 
   /** The write is done, and must not fail for want of a marker: after half of the time left, the item counts. */
   async #wasValue({ key, deadlineAt }: Write, met: Found | undefined, how?: Partial<Question>): Promise<boolean> {
-    const { fleet, opener } = this.parts;
+    const { router, resolver } = this.parts;
     if (met === undefined || met.bytes.length === 0) return true;
-    const question = { key, flags: ReadFlag.PRIMARY, deadlineAt: (fleet.now + deadlineAt) / 2, ...how };
-    return opener.isValue(met, question).catch(() => true);
+    const question = { key, flags: ReadFlag.PRIMARY, deadlineAt: (router.now + deadlineAt) / 2, ...how };
+    return resolver.isValue(met, question).catch(() => true);
   }
 
   #lookAgain({ draft, deadlineAt }: Write): Promise<Look> {
@@ -154,15 +154,15 @@ export class FollowUps {
   }
 
   async #look(question: Question): Promise<Look> {
-    const { opener } = this.parts;
-    const item = await opener.wrapperOf(question);
-    return { item, isValue: item !== undefined && (await opener.isValue(item, question)) };
+    const { resolver } = this.parts;
+    const item = await resolver.wrapperOf(question);
+    return { item, isValue: item !== undefined && (await resolver.isValue(item, question)) };
   }
 
   /** `getEntry` can give the version of a stale value, so that version still matches. */
   async #lookAtMet({ draft, deadlineAt, met }: Write): Promise<Look> {
     const question = { ...questionOf(draft, deadlineAt), mayBeStale: true };
-    return { item: met, isValue: met !== undefined && (await this.parts.opener.isValue(met, question)) };
+    return { item: met, isValue: met !== undefined && (await this.parts.resolver.isValue(met, question)) };
   }
 
   async #deleteChunks(job: Job, item: Found | undefined): Promise<void> {
@@ -171,7 +171,7 @@ export class FollowUps {
   }
 
   async #send(draft: Draft, { deadlineAt }: Write): Promise<unknown> {
-    draft.deadlineMs = msLeft(this.parts.fleet, deadlineAt);
+    draft.deadlineMs = msLeft(this.parts.router, deadlineAt);
     return this.parts.large.chunks.send(draft);
   }
 }

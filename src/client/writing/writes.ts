@@ -14,7 +14,7 @@ import {
   readResponse,
   Status,
 } from '../../protocol/index.js';
-import { type Call, Draft, type Sequel } from '../calls/call.js';
+import { type Call, Draft, type FollowUp } from '../calls/call.js';
 import { requestError } from '../calls/request-error.js';
 import { errorOf } from '../calls/response.js';
 import { hasWrapper } from '../codec/codec.js';
@@ -37,7 +37,7 @@ export class Writes implements Writer {
   }
 
   issue(draft: Draft): Promise<unknown> {
-    draft.sequel = this.#prepare(draft);
+    draft.followUp = this.#prepare(draft);
     return this.parts.large.issue(draft);
   }
 
@@ -48,13 +48,13 @@ export class Writes implements Writer {
     if (look?.isValue && (draft.flags & IF_ABSENT) !== 0) return undefined;
     // A missing key keeps the flag: without it the write would be blind, although absent copies may have a value.
     if (look?.item !== undefined && !look.isValue) draft.flags &= ~KEEP_TTL;
-    const sequel = this.#prepare(draft);
-    draft.sequel = (draft.flags & (IF_ABSENT | IF_VERSION)) === 0 ? undefined : sequel;
+    const followUp = this.#prepare(draft);
+    draft.followUp = (draft.flags & (IF_ABSENT | IF_VERSION)) === 0 ? undefined : followUp;
     return this.parts.large.upload(draft);
   }
 
   /** Makes the write ask for what its sequel needs. Undefined: the key's item does not matter. */
-  #prepare(draft: Draft): Sequel | undefined {
+  #prepare(draft: Draft): FollowUp | undefined {
     const { flags } = draft;
     const opcode = draft.opcode as OpcodeWith<{ change: 'KEY' }>;
     switch (opcode) {
@@ -81,7 +81,7 @@ export class Writes implements Writer {
 }
 
 /** Reads the response to a write that has been sent `repeats` times before. */
-class Attempt implements Sequel {
+class Attempt implements FollowUp {
   constructor(
     private readonly followUps: FollowUps,
     private readonly repeats: number,
@@ -104,7 +104,7 @@ class Attempt implements Sequel {
   run(call: Call, bytes: Buffer, at: number): Promise<unknown> {
     const { status, hints, encoding, extras, value } = readResponse(bytes, at);
     const draft = draftOf(call);
-    draft.sequel = new Attempt(this.followUps, this.repeats + 1);
+    draft.followUp = new Attempt(this.followUps, this.repeats + 1);
     const write: Write = {
       draft,
       key: draft.key as Buffer,

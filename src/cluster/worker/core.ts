@@ -2,7 +2,7 @@
  * A worker's part in the cluster: everything about copies that is not done item by item in native code.
  *
  *   topology ─▶ adopt ─▶ epoch installed ─▶ links (peers.ts), heartbeats (heartbeats.ts)
- *                                        └▶ work that is due once for the whole node (steward.ts)
+ *                                        └▶ work that is due once for the whole node (maintenance-worker.ts)
  *   peers' frames ─▶ onControl ─▶ answer   (pulls.ts, digests.ts, census.ts)
  *   clients' FORWARD ─▶ entry.ts ─▶ forwarding connections (forwarding.ts)
  *   channels' dials ─▶ feeds.ts
@@ -23,11 +23,11 @@ import { Feeds } from './feeds.js';
 import { Forwarding } from './forwarding.js';
 import { Heartbeats } from './heartbeats.js';
 import { Layout } from './layout.js';
+import { MaintenanceWorker } from './maintenance-worker.js';
 import { Peers } from './peers.js';
 import { Pulls } from './pulls.js';
 import { SharedPrefixes } from './sharing.js';
 import { isNoSlot } from './slot-bits.js';
-import { Steward } from './steward.js';
 import { Ticks } from './ticks.js';
 import { TopologyNews } from './topology-news.js';
 
@@ -48,7 +48,7 @@ export class WorkerCore {
   readonly #heartbeats: Heartbeats;
   readonly #topologies: TopologyNews;
   readonly #pulls: Pulls;
-  readonly #steward: Steward;
+  readonly #maintenance: MaintenanceWorker;
   readonly #ticks: Ticks;
   /** The newest topology in use here; undefined before the first adopt(). */
   topology: TopologyView | undefined;
@@ -71,7 +71,7 @@ export class WorkerCore {
         if (this.#isRebalancing) this.#peers.heardFrom(number);
       },
       onEpoch,
-      onLacking: (number) => this.#steward.declareAgain(number),
+      onLacking: (number) => this.#maintenance.declareAgain(number),
     });
     this.#topologies = new TopologyNews(env, this.#peers, (view) => this.adopt(view) && env.learned(view));
     this.#pulls = new Pulls(
@@ -79,7 +79,7 @@ export class WorkerCore {
       this.#peers,
       (number) => this.topology?.members.some((one) => one.number === number && one.isDemoted) === true,
     );
-    this.#steward = new Steward(env, this.#peers, this.#heartbeats, this.#clocks);
+    this.#maintenance = new MaintenanceWorker(env, this.#peers, this.#heartbeats, this.#clocks);
     this.#ticks = new Ticks(env, () => this.tick());
   }
 
@@ -110,7 +110,7 @@ export class WorkerCore {
     if (isNewEpoch) this.#enter(view);
     this.topology = view;
     if (view.failoverMs !== undefined) this.env.native.setFailoverMs(view.failoverMs);
-    this.#steward.pace.adopt(view.rebalance);
+    this.#maintenance.pace.adopt(view.rebalance);
     this.#topologies.known(view.epoch);
     this.#peers.adopt(view.members);
     this.#forwarding.adopt(view.members);
@@ -168,7 +168,7 @@ export class WorkerCore {
       case Opcode.PULL:
         return this.#pulls.receive(frame);
       case Opcode.DIGESTS:
-        return this.#steward.digests.receive(frame);
+        return this.#maintenance.digests.receive(frame);
       case Opcode.CENSUS:
         return respondToCensus(this.env, frame);
       case Opcode.PROBE:
@@ -192,9 +192,9 @@ export class WorkerCore {
     for (const number of this.#unmet) {
       if (this.#heartbeats.incarnationOf(number) === undefined) continue;
       this.#unmet.delete(number);
-      this.#steward.met(number);
+      this.#maintenance.met(number);
     }
-    this.#steward.onResponses();
+    this.#maintenance.onResponses();
   }
 
   /** A peer's frames wait because they are of an epoch that is not known here yet. */
@@ -212,8 +212,8 @@ export class WorkerCore {
     this.#forwarding.tick();
     this.#heartbeats.tick();
     this.#pulls.tick();
-    const isStewardBusy = this.#steward.tick();
-    if (isStewardBusy || this.#mayHaveWork()) this.#ticks.noticeActivity();
+    const isMaintenanceBusy = this.#maintenance.tick();
+    if (isMaintenanceBusy || this.#mayHaveWork()) this.#ticks.noticeActivity();
   }
 
   get unreachable(): readonly string[] {
@@ -237,13 +237,13 @@ export class WorkerCore {
   #enter(view: TopologyView): void {
     this.topology = view;
     if (!this.#isRebalancing) this.#unmet.clear();
-    const layout = this.env.native.isSteward() ? new Layout(view) : undefined;
+    const layout = this.env.native.isMaintenanceWorker() ? new Layout(view) : undefined;
     // Before the epoch is installed, so that items that could not be sent are noted as missed in their own epoch.
-    this.#steward.stop();
+    this.#maintenance.stop();
     if (layout !== undefined) this.#install(layout);
     else this.#installAtMs = this.env.monoMs() + INSTALL_DELAY_MS;
     // After the installation, because other nodes wait for that.
-    this.#steward.enter(view, layout);
+    this.#maintenance.enter(view, layout);
   }
 
   /** Installs the epoch, unless another process has done so already. */

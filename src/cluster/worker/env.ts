@@ -107,12 +107,12 @@ export interface WorkerEnv {
    */
   dial(member: Pick<TopologyMember, 'number' | 'address'>, role: NodeRole): void;
   /** Opens a connection to the worker at this place of the same node. Ends in feeds.dialed(). */
-  dialSibling(place: number): void;
+  dialSibling(workerIndex: number): void;
   report(report: ClusterReport): void;
   /** Sends a frame about handed-over slots to the clients of all workers of this node. It may be lost. */
   handedOver(frame: Buffer): void;
   /** Makes the node's steward call onResponses() soon. If that fails, its next tick does the work. */
-  wakeSteward(): void;
+  wakeMaintenanceWorker(): void;
   /** The core has adopted a topology that it learned from another node. */
   learned(view: TopologyView): void;
   log(event: string, details: Readonly<Record<string, unknown>>): void;

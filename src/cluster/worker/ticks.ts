@@ -4,7 +4,7 @@
  *
  * A node is idle after two seconds without activity: no request, no change of slots, links or members, and no work that
  * goes on from tick to tick. The next activity brings the next tick forward, and so does an epoch of a rebalance.
- * Its later steps follow answers and news from the engine (steward.ts).
+ * Its later steps follow answers and news from the engine (maintenance-worker.ts).
  */
 import { untilBeat } from '../beat.js';
 import type { WorkerEnv } from './env.js';

@@ -38,8 +38,8 @@ export function shared<T>(ask: () => Promise<T>): () => Promise<T> {
  * The topology whose members the client can ask. The client learns an epoch a moment before or after the daemon, and a
  * member that it does not know would seem silent.
  */
-function topologyFor(node: NodeState, fleet: ReturnType<typeof Henge.fleetOf> | undefined): TopologyView {
-  const known = fleet?.isCutOff === false ? fleet.topology : undefined;
+function topologyFor(node: NodeState, router: ReturnType<typeof Henge.routerOf> | undefined): TopologyView {
+  const known = router?.isCutOff === false ? router.topology : undefined;
   return known === undefined || known.epoch === node.topology.epoch ? node.topology : (known as TopologyView);
 }
 
@@ -47,7 +47,7 @@ function topologyFor(node: NodeState, fleet: ReturnType<typeof Henge.fleetOf> | 
 async function readNodes(node: NodeState) {
   const connecting = node.client();
   const client = await connecting?.catch(() => undefined);
-  const fleet = client && (await import('../../client/index.js')).Henge.fleetOf(client);
+  const router = client && (await import('../../client/index.js')).Henge.routerOf(client);
   const read = async (member: TopologyMember) => {
     try {
       const asked = (await connecting)?.stats(member.name);
@@ -57,7 +57,7 @@ async function readNodes(node: NodeState) {
     }
   };
   return askMembers(
-    () => topologyFor(node, fleet),
+    () => topologyFor(node, router),
     ({ members }) => Promise.all(members.map(read)),
   );
 }

@@ -71,7 +71,7 @@ const START_MS_MAX = 10_000 * WATCHDOG_SCALE;
 
 type OperateMessage = Extract<FromWorker, { kind: 'operate' }>;
 
-interface Place {
+interface WorkerState {
   worker: Worker | undefined;
   startedAtMs: number;
   clock: WorkerClock;
@@ -143,7 +143,7 @@ export interface SupervisorParts {
 }
 
 export class Supervisor {
-  readonly #places: Place[];
+  readonly #states: WorkerState[];
   readonly #hungBeat: Beat;
   readonly #history: History;
   readonly #load: SlotLoadMeter;
@@ -161,7 +161,7 @@ export class Supervisor {
     this.#boot = boot;
     this.#history = new History(() => parts.arena.stats());
     this.#load = new SlotLoadMeter(boot.self.number);
-    this.#places = Array.from({ length: boot.config.workers }, () => ({
+    this.#states = Array.from({ length: boot.config.workers }, () => ({
       ...VACANT,
       topology: boot.topology,
       startedAtMs: 0,
@@ -181,27 +181,27 @@ export class Supervisor {
 
   /** Starts all workers; resolves to their ports once they all serve. @throws Error if one cannot start */
   async start(): Promise<Ports> {
-    const [first, ...others] = this.#places;
+    const [first, ...others] = this.#states;
     if (first === undefined) throw new RangeError('a node needs a worker');
     const ports = await this.#startFirstTime(first);
     this.#boot = { ...this.#boot, config: withPorts(this.#boot.config, ports) };
-    await Promise.all(others.map((place) => this.#startFirstTime(place)));
+    await Promise.all(others.map((state) => this.#startFirstTime(state)));
     this.#isStarted = true;
-    for (const place of this.#places) if (place.worker === undefined) this.#fork(place);
+    for (const state of this.#states) if (state.worker === undefined) this.#fork(state);
     return ports;
   }
 
   get readyWorkers(): number {
-    return this.#places.filter(({ isReady }) => isReady).length;
+    return this.#states.filter(({ isReady }) => isReady).length;
   }
 
   /** The oldest version of the shared prefixes that a worker uses. */
   get sharingCounter(): number {
-    return Math.min(this.#boot.topology.sharing?.counter ?? 0, ...this.#places.map((place) => place.sharingCounter));
+    return Math.min(this.#boot.topology.sharing?.counter ?? 0, ...this.#states.map((state) => state.sharingCounter));
   }
 
   get pids(): readonly number[] {
-    return this.#places.flatMap(({ worker }) => worker?.process.pid ?? []);
+    return this.#states.flatMap(({ worker }) => worker?.process.pid ?? []);
   }
 
   get load(): NodeLoad {
@@ -210,12 +210,12 @@ export class Supervisor {
 
   /** Sums over all workers; totals include dead ones. */
   report(): WorkerReport {
-    return [this.#past, ...this.#places.map(({ report }) => report)].reduce(addReports);
+    return [this.#past, ...this.#states.map(({ report }) => report)].reduce(addReports);
   }
 
   /** Resolves to undefined if no worker answers. */
   usage(within: readonly string[]): Promise<UsageReport | undefined> {
-    const ready = this.#places.flatMap(({ worker, isReady }) => (isReady && worker ? [worker] : []));
+    const ready = this.#states.flatMap(({ worker, isReady }) => (isReady && worker ? [worker] : []));
     return this.#usage.ask(this.#isDraining ? [] : ready, within);
   }
 
@@ -238,8 +238,8 @@ export class Supervisor {
     this.#isDraining = true;
     this.#hungBeat.close();
     this.#history.close();
-    for (const { restart } of this.#places) clearTimeout(restart);
-    const workers = this.#places.flatMap(({ worker }) => worker ?? []);
+    for (const { restart } of this.#states) clearTimeout(restart);
+    const workers = this.#states.flatMap(({ worker }) => worker ?? []);
     const ended = workers.map((worker) => new Promise<number | null>((resolve) => worker.once('exit', resolve)));
     this.#tellAll({ kind: 'drain' });
     const killing = setTimeout(() => {
@@ -251,12 +251,12 @@ export class Supervisor {
   }
 
   #tellAll(message: ToWorker, except?: Worker): void {
-    for (const { worker } of this.#places) if (worker !== except && worker?.isConnected()) worker.send(message);
+    for (const { worker } of this.#states) if (worker !== except && worker?.isConnected()) worker.send(message);
   }
 
-  #startFirstTime(place: Place): Promise<Ports> {
+  #startFirstTime(state: WorkerState): Promise<Ports> {
     return new Promise((resolve, reject) => {
-      const worker = this.#fork(place);
+      const worker = this.#fork(state);
       let reason = `no word for ${START_MS_MAX} ms`;
       worker.on('message', (message: FromWorker) => {
         if (message.kind === 'failed') reason = message.message;
@@ -268,35 +268,35 @@ export class Supervisor {
     });
   }
 
-  #fork(place: Place): Worker {
+  #fork(state: WorkerState): Worker {
     const worker = cluster.fork();
-    place.worker = worker;
-    place.startedAtMs = performance.now();
-    place.clock = new WorkerClock();
-    place.silence = new Silence();
-    place.muteness = new Silence();
+    state.worker = worker;
+    state.startedAtMs = performance.now();
+    state.clock = new WorkerClock();
+    state.silence = new Silence();
+    state.muteness = new Silence();
     worker.on('message', (message: FromWorker) => {
       if (message.kind === 'awake') {
-        place.sharingCounter = this.#boot.topology.sharing?.counter ?? 0;
+        state.sharingCounter = this.#boot.topology.sharing?.counter ?? 0;
         // Messages before this one may have found no listener.
         worker.send((this.#isDraining ? { kind: 'drain' } : { kind: 'boot', boot: this.#boot }) satisfies ToWorker);
       } else if (message.kind === 'ready') {
-        place.isReady = true;
-        place.muteness = new Silence();
+        state.isReady = true;
+        state.muteness = new Silence();
         const { io } = message;
         this.parts.log.info({ event: 'worker-ready', workerPid: worker.process.pid, io }, 'worker ready');
       } else if (message.kind === 'report') {
-        place.report = message;
-        place.traffic = message.traffic;
-        this.#load.add(message.sample, [place.topology, this.#boot.topology], performance.now());
-        place.topology = this.#boot.topology;
-        place.reports++;
+        state.report = message;
+        state.traffic = message.traffic;
+        this.#load.add(message.sample, [state.topology, this.#boot.topology], performance.now());
+        state.topology = this.#boot.topology;
+        state.reports++;
       } else if (message.kind === 'cluster') {
         this.parts.onReport(message);
       } else if (message.kind === 'writes-lost') {
         this.parts.onLoss(message);
       } else if (message.kind === 'sharing') {
-        place.sharingCounter = message.counter;
+        state.sharingCounter = message.counter;
       } else if (message.kind === 'topology') {
         this.parts.onTopology(message.topology);
       } else if (message.kind === 'usage') {
@@ -314,7 +314,7 @@ export class Supervisor {
       // Node reports no exit of a process that it could not start, for example for want of file descriptors.
       if (worker.process.pid === undefined) worker.process.emit('exit', 1, null);
     });
-    worker.once('exit', (status, signal) => this.#onExit(place, worker, signal ?? `exit status ${status}`));
+    worker.once('exit', (status, signal) => this.#onExit(state, worker, signal ?? `exit status ${status}`));
     this.parts.onWorkers();
     return worker;
   }
@@ -329,53 +329,53 @@ export class Supervisor {
 
   async #respond(command: OperateMessage['command'], by: Asker): Promise<OperatorResponse> {
     if (command.kind === 'load') return this.load;
-    if (command.kind === 'traffic') return addTraffic(this.#places.map(({ traffic }) => traffic));
+    if (command.kind === 'traffic') return addTraffic(this.#states.map(({ traffic }) => traffic));
     return command.kind === 'history' ? this.#history.past : this.parts.operate(command, by);
   }
 
-  #onExit(place: Place, worker: Worker, how: string): void {
+  #onExit(state: WorkerState, worker: Worker, how: string): void {
     const { pid } = worker.process;
     // Before anything else: until then the worker's locks stand, and its place could be taken with them.
     if (pid !== undefined) this.parts.arena.reap(pid);
-    this.#past = addReports(this.#past, { ...place.report, ...NOTHING_OPEN });
-    Object.assign(place, VACANT);
+    this.#past = addReports(this.#past, { ...state.report, ...NOTHING_OPEN });
+    Object.assign(state, VACANT);
     this.parts.onWorkers();
     if (this.#isDraining || !this.#isStarted) return;
 
-    const hasSettled = performance.now() - place.startedAtMs > SETTLED_MS;
-    place.failures = hasSettled ? 0 : place.failures + 1;
+    const hasSettled = performance.now() - state.startedAtMs > SETTLED_MS;
+    state.failures = hasSettled ? 0 : state.failures + 1;
     const delayMs =
-      place.failures <= 1 ? 0 : backoffMs(place.failures - 2, { firstMs: BACKOFF_FIRST_MS, msMax: BACKOFF_MS_MAX });
+      state.failures <= 1 ? 0 : backoffMs(state.failures - 2, { firstMs: BACKOFF_FIRST_MS, msMax: BACKOFF_MS_MAX });
     this.restarts++;
     this.parts.log.error({ event: 'worker-died', workerPid: pid, how, delayMs }, 'worker died, starting another');
-    place.restart = setTimeout(() => this.#fork(place), delayMs);
+    state.restart = setTimeout(() => this.#fork(state), delayMs);
   }
 
   #killHung(): void {
     const pulses = new Map(this.parts.arena.pulses().map((pulse) => [pulse.pid, pulse]));
-    for (const place of this.#places) {
-      if (place.worker === undefined) continue;
-      const workerPid = place.worker.process.pid ?? 0;
+    for (const state of this.#states) {
+      if (state.worker === undefined) continue;
+      const workerPid = state.worker.process.pid ?? 0;
       const pulse = pulses.get(workerPid);
-      const use = place.isSuspect ? processUse(workerPid) : undefined;
-      const nowMs = place.clock.read(performance.now(), use, !place.isReady);
-      const silentMs = place.silence.look(place.isReady ? (pulse?.beat ?? 0) : 0, nowMs);
-      const muteMs = place.muteness.look(place.reports, nowMs);
-      place.isSuspect = silentMs > 0 || muteMs > MUTE_MS_MAX / 4;
+      const use = state.isSuspect ? processUse(workerPid) : undefined;
+      const nowMs = state.clock.read(performance.now(), use, !state.isReady);
+      const silentMs = state.silence.look(state.isReady ? (pulse?.beat ?? 0) : 0, nowMs);
+      const muteMs = state.muteness.look(state.reports, nowMs);
+      state.isSuspect = silentMs > 0 || muteMs > MUTE_MS_MAX / 4;
       const holdsLock = pulse?.holdsLock === true;
-      const silentMsMax = holdsLock ? LOCKED_SILENT_MS_MAX : place.isReady ? SILENT_MS_MAX : START_MS_MAX;
-      const isMute = muteMs >= MUTE_MS_MAX && place.isReady;
+      const silentMsMax = holdsLock ? LOCKED_SILENT_MS_MAX : state.isReady ? SILENT_MS_MAX : START_MS_MAX;
+      const isMute = muteMs >= MUTE_MS_MAX && state.isReady;
       if (silentMs < silentMsMax && !isMute) continue;
       const who = isMute ? "the worker's JavaScript" : 'the worker';
       const seconds = Math.round((isMute ? MUTE_MS_MAX : silentMs) / 1_000);
-      const what = place.isReady ? `${who} has not moved for ${seconds} s` : 'the worker does not start';
+      const what = state.isReady ? `${who} has not moved for ${seconds} s` : 'the worker does not start';
       this.parts.log.error(
         { event: 'worker-hung', workerPid, silentMs, holdsLock },
         `${what}: killing it, starting another`,
       );
-      place.worker.process.kill('SIGKILL');
-      place.silence = new Silence();
-      place.muteness = new Silence();
+      state.worker.process.kill('SIGKILL');
+      state.silence = new Silence();
+      state.muteness = new Silence();
     }
   }
 }

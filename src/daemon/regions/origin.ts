@@ -29,9 +29,9 @@ export function connectOrigin(
   let turn = 0;
   // The same node is asked until it fails. A node that is out of reach is asked through its seed, which then answers.
   const follow = async (wish: FollowWish): Promise<FollowGrant> => {
-    const fleet = Henge.fleetOf(cache);
-    await fleet.known(WISH_MS);
-    const present = fleet.topology?.members.filter(({ state, isJoining }) => state !== 'away' && !isJoining) ?? [];
+    const router = Henge.routerOf(cache);
+    await router.known(WISH_MS);
+    const present = router.topology?.members.filter(({ state, isJoining }) => state !== 'away' && !isJoining) ?? [];
     try {
       return FollowGrant.parse(
         await cache.operate(present[turn % present.length]?.name ?? '', { kind: 'follow', wish }, WISH_MS),

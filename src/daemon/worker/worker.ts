@@ -110,16 +110,16 @@ class NodeWorker {
       random: () => randomBytes(4).readUInt32LE() / 2 ** 32,
       later: (delayMs, run) => void (delayMs === 0 ? setImmediate(run) : setTimeout(run, delayMs)),
       dial: (member, role) => void this.#dial(member, role),
-      dialSibling: (place) => {
-        const connection = this.#native.dialSibling(place);
-        this.#core.feeds.dialed(SIBLING + place, connection < 0 ? undefined : connection);
+      dialSibling: (workerIndex) => {
+        const connection = this.#native.dialSibling(workerIndex);
+        this.#core.feeds.dialed(SIBLING + workerIndex, connection < 0 ? undefined : connection);
       },
       report: (report) => tell({ kind: 'cluster', ...report }),
       handedOver: (frame) => {
         this.#native.publishSlots(frame);
         if (config.workers > 1) tell({ kind: 'handed-over', frame: frame.toString('base64') });
       },
-      wakeSteward: () => tell({ kind: 'wake-steward' }),
+      wakeMaintenanceWorker: () => tell({ kind: 'wake-steward' }),
       learned: (topology) => {
         this.#native.publish(this.#control.news());
         tell({ kind: 'topology', topology });

@@ -2,7 +2,7 @@
 import crypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
 import zlib from 'node:zlib';
-import { Routes } from '../../../src/client/routing/router.js';
+import { Routes } from '../../../src/client/routing/routes.js';
 import { SLOTS } from '../world/node.js';
 import type { Random } from '../world/random.js';
 

@@ -1,6 +1,6 @@
 /** Planted bugs of regions (world/mutations.ts lists them), around the relay and its parts. */
 import type { Draft } from '../../../src/client/calls/call.js';
-import { Fleet } from '../../../src/client/routing/fleet.js';
+import { RequestRouter } from '../../../src/client/routing/request-router.js';
 import type { RegionLink } from '../../../src/cluster/index.js';
 import { Opcode, RequestFlag } from '../../../src/protocol/index.js';
 import type { Origin } from '../../../src/regions/index.js';
@@ -38,8 +38,8 @@ const PLANTS: Partial<Record<Mutation, () => () => void>> = {
       };
     }),
   noWalk: () =>
-    replaceMethod(Fleet.prototype, 'issueTo', (real) => {
-      return function (this: Fleet, node, draft) {
+    replaceMethod(RequestRouter.prototype, 'issueTo', (real) => {
+      return function (this: RequestRouter, node, draft) {
         if (draft.opcode === Opcode.SCAN && String(draft.key).includes(':note{')) draft.key = 'nothing';
         return real.call(this, node, draft);
       };
@@ -54,8 +54,8 @@ const PLANTS: Partial<Record<Mutation, () => () => void>> = {
       };
     }),
   sessionsCleared: () =>
-    replaceMethod(Fleet.prototype, 'issueTo', (real) => {
-      return function (this: Fleet, node, draft) {
+    replaceMethod(RequestRouter.prototype, 'issueTo', (real) => {
+      return function (this: RequestRouter, node, draft) {
         if (draft.opcode === Opcode.CLEAR) draft.flags &= ~RequestFlag.REPLAYED;
         return real.call(this, node, draft);
       };

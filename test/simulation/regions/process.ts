@@ -4,8 +4,8 @@ import type { Draft } from '../../../src/client/calls/call.js';
 import { type ConnectOptions, Henge } from '../../../src/client/index.js';
 import { type LockEnvironment, realEnvironment } from '../../../src/client/locks/environment.js';
 import type { ClientSettings } from '../../../src/client/options.js';
-import { Fleet } from '../../../src/client/routing/fleet.js';
-import { Routes } from '../../../src/client/routing/router.js';
+import { RequestRouter } from '../../../src/client/routing/request-router.js';
+import { Routes } from '../../../src/client/routing/routes.js';
 import { Application } from '../world/application.js';
 import { SLOTS } from '../world/node.js';
 import type { Random } from '../world/random.js';
@@ -42,7 +42,7 @@ export class Process extends Application {
     const clock = (): number => Math.floor(this.schedule.nowMs);
     return new Henge(
       { name: host, forward: 'never', ...options },
-      (settings, events) => new TappedFleet({ host, tap }, { ...settings, dial }, events, clock, () => random.next()),
+      (settings, events) => new TappedRouter({ host, tap }, { ...settings, dial }, events, clock, () => random.next()),
     );
   }
 
@@ -52,10 +52,10 @@ export class Process extends Application {
   }
 }
 
-class TappedFleet extends Fleet {
+class TappedRouter extends RequestRouter {
   constructor(
     private readonly sim: { readonly host: string; readonly tap: Tap | undefined },
-    ...parts: ConstructorParameters<typeof Fleet>
+    ...parts: ConstructorParameters<typeof RequestRouter>
   ) {
     super(...parts);
   }

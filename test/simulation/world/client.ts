@@ -4,7 +4,7 @@ import { type ConnectOptions, Henge, HengeError } from '../../../src/client/inde
 import { type LockEnvironment, realEnvironment } from '../../../src/client/locks/environment.js';
 import { LOCK_MARK } from '../../../src/client/locks/store.js';
 import type { ClientSettings } from '../../../src/client/options.js';
-import { Fleet, type FleetEvents } from '../../../src/client/routing/fleet.js';
+import { RequestRouter, type RouterEvents } from '../../../src/client/routing/request-router.js';
 import type { Watcher } from '../../../src/client/routing/watches.js';
 import { askForStep, nodesOf } from '../../../src/client/scan/walk.js';
 import { Feature, featureFor, Opcode, RequestFlag } from '../../../src/protocol/index.js';
@@ -38,7 +38,7 @@ export class SimClient {
   /** Its LOCK and UNLOCK are refused as by older nodes, so it uses the requests of released clients. */
   lacksLockOpcodes = false;
   readonly #henge: Henge;
-  #fleet: Fleet | undefined;
+  #router: RequestRouter | undefined;
 
   constructor(
     private readonly world: World,
@@ -46,7 +46,7 @@ export class SimClient {
     random: Random,
     private readonly deadlineMs: number,
     addresses: readonly string[] = world.view.members.map(({ address }) => address),
-    /** A client with options of its own sends its requests unchanged, without SimFleet. */
+    /** A client with options of its own sends its requests unchanged, without SimRouter. */
     own?: ConnectOptions,
   ) {
     const { schedule, network, mutations } = world;
@@ -58,16 +58,23 @@ export class SimClient {
       isSecure: false,
     });
     const clock = (): number => Math.floor(schedule.nowMs);
-    const makeFleet = (settings: ClientSettings, events: FleetEvents): Fleet => {
-      const parts: ConstructorParameters<typeof Fleet> = [{ ...settings, dial }, events, clock, () => random.next()];
-      this.#fleet = own ? new Fleet(...parts) : new SimFleet({ world, random, client: this }, ...parts);
-      return this.#fleet;
+    const makeRouter = (settings: ClientSettings, events: RouterEvents): RequestRouter => {
+      const parts: ConstructorParameters<typeof RequestRouter> = [
+        { ...settings, dial },
+        events,
+        clock,
+        () => random.next(),
+      ];
+      this.#router = own ? new RequestRouter(...parts) : new SimRouter({ world, random, client: this }, ...parts);
+      return this.#router;
     };
     const seeds = forward === undefined ? [...addresses] : [BALANCER];
     const options = { ...own, seeds, name, deadlineMs: mutations.has('noDeadline') ? NO_DEADLINE_MS : deadlineMs };
     this.application = application;
     world.applications.push(application);
-    this.#henge = application.run(() => new Henge({ ...options, ...(forward === 'always' && { forward }) }, makeFleet));
+    this.#henge = application.run(
+      () => new Henge({ ...options, ...(forward === 'always' && { forward }) }, makeRouter),
+    );
     this.#henge.on('forwarding', () => world.sometimes(true, 'a client forwarded for a node that it cannot reach'));
   }
 
@@ -78,7 +85,7 @@ export class SimClient {
 
   /** Unlike a caller of `watch`, the watcher learns whether events are still being missed after a gap. */
   watch(watcher: Watcher): void {
-    this.#fleet?.watches.add(watcher);
+    this.#router?.watches.add(watcher);
   }
 
   /** Only for code of the client's application. */
@@ -88,19 +95,19 @@ export class SimClient {
 
   /** Clears as released clients do: every present node from its first step on, without a level. */
   async clearNodeByNode(prefix: string): Promise<void> {
-    const [fleet, { deadlineMs }] = [this.#fleet as Fleet, this];
+    const [router, { deadlineMs }] = [this.#router as RequestRouter, this];
     const clearNode = async (node: string): Promise<void> => {
       let [cursor, horizon] = [0n, 0n];
       do {
         const step = { opcode: Opcode.CLEAR, cursor, prefix, deadlineMs, signal: undefined };
-        const { extras } = await askForStep(fleet, node, step, (draft) => {
+        const { extras } = await askForStep(router, node, step, (draft) => {
           draft.extrasBytes = 16;
           draft.extrasView.setBigUint64(8, horizon, true);
         });
         [cursor, horizon] = [extras.readBigUInt64LE(0), extras.readBigUInt64LE(8)];
       } while (cursor !== 0n);
     };
-    await Promise.all((await nodesOf(fleet, deadlineMs)).map(clearNode));
+    await Promise.all((await nodesOf(router, deadlineMs)).map(clearNode));
   }
 
   /** Makes a call. Only for code of the client's application. */
@@ -150,10 +157,10 @@ export class SimClient {
 }
 
 /** A fleet whose writes all resolve to their versions, which the checks of a history need. */
-class SimFleet extends Fleet {
+class SimRouter extends RequestRouter {
   constructor(
     private readonly sim: { readonly world: World; readonly random: Random; readonly client: SimClient },
-    ...parts: ConstructorParameters<typeof Fleet>
+    ...parts: ConstructorParameters<typeof RequestRouter>
   ) {
     super(...parts);
   }

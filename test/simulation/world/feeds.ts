@@ -17,7 +17,7 @@ export interface FeedOpener {
 export const IGNORED: EndEvents = { received: () => {}, lost: () => {} };
 
 /** The address at which the other workers of a node reach the one at this place. */
-export const mailboxOf = ({ name }: Machine, place: number): string => `${name}:worker-${place}`;
+export const mailboxOf = ({ name }: Machine, workerIndex: number): string => `${name}:worker-${workerIndex}`;
 
 export class FeedDialler {
   constructor(
@@ -33,12 +33,12 @@ export class FeedDialler {
     });
   }
 
-  dialSibling(place: number): void {
+  dialSibling(workerIndex: number): void {
     const { node, worker } = this;
-    node.world.network.connect(node.name, mailboxOf(node, place), {
-      failed: () => worker.soon(() => worker.failed(SIBLING + place)),
+    node.world.network.connect(node.name, mailboxOf(node, workerIndex), {
+      failed: () => worker.soon(() => worker.failed(SIBLING + workerIndex)),
       opened: (end) => {
-        if (!worker.isDead()) return worker.opened(SIBLING + place, end);
+        if (!worker.isDead()) return worker.opened(SIBLING + workerIndex, end);
         end.close();
         return IGNORED;
       },

@@ -183,14 +183,14 @@ export class SimNode implements Machine {
   }
 
   #reap(victim: SimWorker): void {
-    const steward = this.workers.find(({ isDead }) => !isDead);
+    const maintenance = this.workers.find(({ isDead }) => !isDead);
     const others = this.world.mutations.has('forgetInFlight') ? this.world.view.members : [];
-    const before = others.map(({ number }) => steward?.native.peerBits(number).missed);
+    const before = others.map(({ number }) => maintenance?.native.peerBits(number).missed);
     victim.reap();
     this.workers = this.workers.filter((worker) => worker !== victim);
     others.forEach(({ number }, at) => {
       const missed = before[at];
-      if (steward !== undefined && missed !== undefined) forgetMissed(steward.native, number, missed);
+      if (maintenance !== undefined && missed !== undefined) forgetMissed(maintenance.native, number, missed);
     });
   }
 

@@ -124,7 +124,7 @@ export interface Machine {
 /** A worker, as the others of its node reach it through the primary process. */
 export interface Sibling {
   publishSlots(frame: Buffer): void;
-  wakeSteward(): void;
+  wakeMaintenanceWorker(): void;
 }
 
 /** A connection, as its worker sees it. */

@@ -123,14 +123,14 @@ export class SimWorker {
           this.#settle();
         }),
       dial: (member, role) => (role === Role.FEED ? this.#feeds.dialNode(member) : this.#dial(member, role)),
-      dialSibling: (place) => this.#feeds.dialSibling(place),
+      dialSibling: (workerIndex) => this.#feeds.dialSibling(workerIndex),
       report: (report) => this.#node.reported(this.#mutations.has('unsettled') ? { ...report, handOvers: 0 } : report),
       handedOver: (frame) => {
         node.world.moves.toldOfSlots(node, this.native, frame);
         for (const worker of node.workers) worker.publishSlots(frame);
       },
-      wakeSteward: () => {
-        for (const worker of node.workers) if (worker !== this) worker.wakeSteward();
+      wakeMaintenanceWorker: () => {
+        for (const worker of node.workers) if (worker !== this) worker.wakeMaintenanceWorker();
       },
       learned: (learned) => this.#learned(learned),
       log: (event, details) => {
@@ -200,7 +200,7 @@ export class SimWorker {
     this.#soon(() => this.native.publishSlots(frame));
   }
 
-  wakeSteward(): void {
+  wakeMaintenanceWorker(): void {
     this.#soon(() => this.core.onResponses());
   }
 

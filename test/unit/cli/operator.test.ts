@@ -1,7 +1,7 @@
 /** Which node carries out an operator's command, and what the operator is told if none does. */
 import { expect, test } from 'vitest';
 import { tellCluster } from '../../../src/cli/operator.js';
-import { parseTopology } from '../../../src/client/routing/router.js';
+import { parseTopology } from '../../../src/client/routing/routes.js';
 import { withTables } from '../../support/tables.js';
 
 const ORPHANED = 'the primary process of this node is gone: ask another node';

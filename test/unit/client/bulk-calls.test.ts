@@ -87,7 +87,7 @@ it('a silent node fails all requests at the first deadline', async () => {
   server.intercept = () => 'ignore';
   expect(await errorOf(client.setMany(PAIRS))).toMatchObject({ code: 'DEADLINE', maybeApplied: true });
   await pass(30);
-  expect(Henge.fleetOf(client).bulk.count).toBe(0);
+  expect(Henge.routerOf(client).bulk.count).toBe(0);
 });
 
 it('a clear does not overtake bulk reads that have waited for writes', async () => {
@@ -113,7 +113,7 @@ it('waiting requests keep their values, and their order with later calls', async
 it('only small values let the next getMany go without the window', async () => {
   const waits = async (keys: readonly string[]): Promise<boolean> => {
     const read = client.getMany(keys);
-    const { count } = Henge.fleetOf(client).bulk;
+    const { count } = Henge.routerOf(client).bulk;
     await read;
     return count > 0;
   };

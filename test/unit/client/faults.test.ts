@@ -2,7 +2,7 @@
  * The client against a server that misbehaves: no call hangs, no write runs twice, and every error tells what is known.
  */
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { parseTopology, Routes } from '../../../src/client/routing/router.js';
+import { parseTopology, Routes } from '../../../src/client/routing/routes.js';
 import { type ConnectOptions, Henge, type HengeError } from '../../../src/index.js';
 import { isWrite, Opcode, responseFrame, Status } from '../../../src/protocol/index.js';
 import { slotOf } from '../../../src/ring/index.js';

@@ -25,8 +25,8 @@ function withLaggingReplica(leaderHasChunks: boolean) {
     const isLeader = !mayHedge && (flags & LEVEL_MASK) <= ReadFlag.QUORUM;
     return isLeader && leaderHasChunks ? { value: Buffer.alloc(HEAD.chunkBytes) } : undefined;
   };
-  const fleet = { valueBytesMax: 1 << 20, issue, known: async () => {} };
-  return { deleted, chunks: new Chunks({ every: () => () => undefined, ...fleet }) };
+  const router = { valueBytesMax: 1 << 20, issue, known: async () => {} };
+  return { deleted, chunks: new Chunks({ every: () => () => undefined, ...router }) };
 }
 
 describe('a chunk that a replica lacks', () => {

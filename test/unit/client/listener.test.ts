@@ -53,12 +53,12 @@ function listening() {
     };
   };
   const link = { isUp: true, greetings: 1, features: Feature.CHANNELS, forwarding: {}, dialBeside };
-  const fleet = { topology: { members: [{ name: 'n' }] }, linkNamed: () => link, isSlow: () => false };
+  const router = { topology: { members: [{ name: 'n' }] }, linkNamed: () => link, isSlow: () => false };
   const topics: Topics = new Topics(undefined, {
     listen: (topic) => listener.listen(topic),
     unlisten: (topic) => listener.unlisten(topic),
   });
-  const listener = new Listener({ fleet, settings: {}, random: () => 0 } as unknown as Cluster, topics);
+  const listener = new Listener({ router, settings: {}, random: () => 0 } as unknown as Cluster, topics);
   const inbox = new Inbox(topics.shared, 'c', 0);
   topics.add(inbox, ListenKind.CHANNEL, 'c', undefined);
   return {

@@ -1,7 +1,7 @@
 /** Which calls of getOrSet read the clock ahead, and so what hits pay for the round trip that a miss saves. */
 import { setImmediate as tick } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
-import type { Fleet } from '../../../src/client/routing/fleet.js';
+import type { RequestRouter } from '../../../src/client/routing/request-router.js';
 import type { Clock } from '../../../src/client/tags/clock.js';
 import { LoadStamps } from '../../../src/client/tags/load-stamps.js';
 import { NEVER } from '../../../src/client/tags/options.js';
@@ -9,19 +9,19 @@ import { NEVER } from '../../../src/client/tags/options.js';
 const deadlineMs = 1_000;
 
 function client() {
-  const fleet = { now: 0 };
+  const router = { now: 0 };
   const read = vi.fn(async () => ({ moment: NEVER }));
-  const stamps = new LoadStamps(fleet as Fleet, { read } as unknown as Clock);
+  const stamps = new LoadStamps(router as RequestRouter, { read } as unknown as Clock);
   const call = async (scope: string): Promise<void> => {
     stamps.readAhead(scope, deadlineMs);
     await tick();
   };
   return {
-    fleet,
+    router,
     read,
     stamps,
     async hits(count: number, gapMs: number, scopeOf: (at: number) => string = () => ''): Promise<void> {
-      for (let at = 0; at < count; at++, fleet.now += gapMs) {
+      for (let at = 0; at < count; at++, router.now += gapMs) {
         await call(scopeOf(at));
         stamps.count(false);
       }
@@ -36,10 +36,10 @@ function client() {
 }
 
 it.each([0, 900, 4_900, 3_600_000])('a miss %i ms after a minute of hits has its reading', async (pauseMs) => {
-  const { fleet, read, hits, miss } = client();
+  const { router, read, hits, miss } = client();
   await hits(600, 100);
   expect(read.mock.calls.length).toBeLessThanOrEqual(16 + 60);
-  fleet.now += pauseMs;
+  router.now += pauseMs;
   expect(await miss()).toBe(false);
 });
 

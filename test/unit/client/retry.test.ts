@@ -3,14 +3,14 @@ import { describe, expect, it } from 'vitest';
 import {
   Budget,
   isBehind,
-  type Mishap,
+  type RetryReason,
   reconnectDelayMs,
   retryAfter,
   whyNotReady,
 } from '../../../src/client/calls/retry.js';
 import { forAll } from '../../support/for-all.js';
 
-const mishap = (part: Partial<Mishap>): Mishap => ({
+const reason = (part: Partial<RetryReason>): RetryReason => ({
   kind: 'busy',
   isWrite: false,
   attempts: 0,
@@ -21,15 +21,15 @@ const half = (): number => 0.5;
 describe('a request without an answer', () => {
   it('is sent again if it did not run, or is a read', () => {
     for (const kind of ['moved', 'busy', 'lost'] as const) {
-      expect(retryAfter(mishap({ kind }), new Budget(), half)).toBeDefined();
+      expect(retryAfter(reason({ kind }), new Budget(), half)).toBeDefined();
     }
     for (const kind of ['moved', 'busy'] as const) {
-      expect(retryAfter(mishap({ kind, isWrite: true }), new Budget(), half)).toBeDefined();
+      expect(retryAfter(reason({ kind, isWrite: true }), new Budget(), half)).toBeDefined();
     }
   });
 
   it('is never sent again if it is a write that may have run', () => {
-    expect(retryAfter(mishap({ kind: 'lost', isWrite: true }), new Budget(), half)).toBeUndefined();
+    expect(retryAfter(reason({ kind: 'lost', isWrite: true }), new Budget(), half)).toBeUndefined();
   });
 
   it('waits until node and client know the same epoch, without spending retries', () => {
@@ -39,22 +39,22 @@ describe('a request without an answer', () => {
     // The client fetches a newer epoch after the first redirect. A redirect with the same epoch, or with none, does not
     // mean that the node is behind.
     expect([isBehind(5, 4, 0), isBehind(4, 4, 1), isBehind(0, 4, 1)]).toEqual([false, false, false]);
-    expect(retryAfter(mishap({ kind: 'behind', attempts: 9 }), spent, half)).toBeDefined();
+    expect(retryAfter(reason({ kind: 'behind', attempts: 9 }), spent, half)).toBeDefined();
   });
 
   it('is sent again if it is a read whose connection broke, after a pause from the second time on', () => {
     const spent = new Budget();
     while (spent.spend());
-    const delays = [0, 1, 30].map((attempts) => retryAfter(mishap({ kind: 'lost', attempts }), spent, half));
+    const delays = [0, 1, 30].map((attempts) => retryAfter(reason({ kind: 'lost', attempts }), spent, half));
     expect(delays).toEqual([0, 5, 125]);
   });
 
   it('follows the first redirect at once without spending a retry, and later ones after a pause with one', () => {
     const spent = new Budget();
     while (spent.spend());
-    expect(retryAfter(mishap({ kind: 'moved' }), spent, half)).toBe(0);
-    expect(retryAfter(mishap({ kind: 'moved', attempts: 1 }), spent, half)).toBeUndefined();
-    expect(retryAfter(mishap({ kind: 'moved', attempts: 1 }), new Budget(), half)).toBe(5);
+    expect(retryAfter(reason({ kind: 'moved' }), spent, half)).toBe(0);
+    expect(retryAfter(reason({ kind: 'moved', attempts: 1 }), spent, half)).toBeUndefined();
+    expect(retryAfter(reason({ kind: 'moved', attempts: 1 }), new Budget(), half)).toBe(5);
   });
 
   it('waits 5 to 50 ms for a leader that is not ready or is behind, any number of times', () => {
@@ -62,18 +62,18 @@ describe('a request without an answer', () => {
     while (spent.spend());
     for (const kind of ['notReady', 'behind', 'short'] as const) {
       for (const attempts of [0, 1, 30]) {
-        const delays = [0, 0.5, 0.999].map((r) => retryAfter(mishap({ kind, attempts }), spent, () => r));
+        const delays = [0, 0.5, 0.999].map((r) => retryAfter(reason({ kind, attempts }), spent, () => r));
         expect(delays).toEqual([5, 28, 50]);
       }
     }
-    expect(retryAfter(mishap({ kind: 'notReady', msLeft: 14 }), spent, () => 0)).toBeUndefined();
+    expect(retryAfter(reason({ kind: 'notReady', msLeft: 14 }), spent, () => 0)).toBeUndefined();
   });
 
   it('waits a millisecond or more for a slot that is being handed over, and longer each time', () => {
     const spent = new Budget();
     while (spent.spend());
     const delays = [0, 1, 5].map((attempts) =>
-      [0, 0.999].map((r) => retryAfter(mishap({ kind: 'sealed', attempts }), spent, () => r)),
+      [0, 0.999].map((r) => retryAfter(reason({ kind: 'sealed', attempts }), spent, () => r)),
     );
     expect(delays).toEqual([
       [1, 3],
@@ -90,7 +90,7 @@ describe('a request without an answer', () => {
   it('goes to the leader at once if a copy is not in sync, without spending a retry', () => {
     const spent = new Budget();
     while (spent.spend());
-    expect(retryAfter(mishap({ kind: 'notInSync', attempts: 7 }), spent, half)).toBe(0);
+    expect(retryAfter(reason({ kind: 'notInSync', attempts: 7 }), spent, half)).toBe(0);
   });
 
   it('is not sent again after its deadline', () => {
@@ -99,7 +99,7 @@ describe('a request without an answer', () => {
       fc.nat({ max: 2_000 }),
       fc.double({ min: 0, max: 0.999, noNaN: true }),
       (attempts, msLeft, r) => {
-        const delayMs = retryAfter(mishap({ attempts, msLeft }), new Budget(), () => r);
+        const delayMs = retryAfter(reason({ attempts, msLeft }), new Budget(), () => r);
         if (delayMs !== undefined) expect(delayMs).toBeLessThan(Math.min(msLeft, 251));
       },
     );
@@ -111,7 +111,7 @@ describe('a request without an answer', () => {
     let retries = 0;
     for (let request = 0; request < 10_000; request++) {
       budget.earn(1);
-      if (retryAfter(mishap({}), budget, half) !== undefined) retries++;
+      if (retryAfter(reason({}), budget, half) !== undefined) retries++;
     }
     expect(retries).toBeGreaterThan(900);
     expect(retries).toBeLessThanOrEqual(1_000);
@@ -143,8 +143,8 @@ it('a request among thousands is retried far less often, but as early and for as
   const pausesAmong = (waiting: number): number[] => {
     const pauses: number[] = [];
     for (let msLeft = 8_000; ; ) {
-      const mishap = { kind: 'short', isWrite: false, attempts: pauses.length, msLeft, waiting } as const;
-      const pause = retryAfter(mishap, new Budget(0), () => 0.5);
+      const reason = { kind: 'short', isWrite: false, attempts: pauses.length, msLeft, waiting } as const;
+      const pause = retryAfter(reason, new Budget(0), () => 0.5);
       if (pause === undefined) return pauses;
       pauses.push(pause);
       msLeft -= pause;

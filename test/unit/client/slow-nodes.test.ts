@@ -1,7 +1,7 @@
 /** Nodes behind links with a delay. All calls have the default deadline. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { FaultProxy } from '../../../rig/network/index.js';
-import { Routes } from '../../../src/client/routing/router.js';
+import { Routes } from '../../../src/client/routing/routes.js';
 import type { TopologyView } from '../../../src/cluster/index.js';
 import { type ConnectOptions, Henge } from '../../../src/index.js';
 import { Opcode, Status } from '../../../src/protocol/index.js';

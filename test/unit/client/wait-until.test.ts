@@ -103,6 +103,6 @@ test('requests that are under way when a call fails are waited for', async ({ on
     controller.abort();
     expect(await result.catch(() => pending.length)).toBe(1);
     await pending.pop();
-    expect(Henge.fleetOf(client).awaited).toBe(0);
+    expect(Henge.routerOf(client).awaited).toBe(0);
   }
 });

@@ -32,12 +32,12 @@ export interface Item {
 
 /** Undefined if the key is missing, stale or invalidated. `isCounted`: as a hit or a miss. @throws HengeError */
 export async function findItem(cache: Henge, key: Buffer, isCounted = false): Promise<Item | undefined> {
-  const { fleet, opener, large, settings } = Henge.partsOf(cache);
+  const { router, resolver, large, settings } = Henge.partsOf(cache);
   const flags = RequestFlag.WANT_META | settings.readFlags;
   for (let reads = 0; reads < READS_MAX; reads++) {
     const purpose = isCounted && reads === 0 ? Purpose.APP : Purpose.OWN;
-    const reading = { key, flags, purpose, resultKind: ResultKind.ENCODED, deadlineAt: fleet.now + DEADLINE_MS };
-    const found = (await opener.read(reading)) as (Found & { readonly version: Version }) | undefined;
+    const reading = { key, flags, purpose, resultKind: ResultKind.ENCODED, deadlineAt: router.now + DEADLINE_MS };
+    const found = (await resolver.read(reading)) as (Found & { readonly version: Version }) | undefined;
     if (found === undefined && reads === 0) return undefined;
     if (found === undefined) break;
     const { version } = found;
@@ -57,6 +57,6 @@ export async function findItem(cache: Henge, key: Buffer, isCounted = false): Pr
       return { version, encoding: head.encoding, storedBytes: head.bytes, bytes: undefined, parts, windowBytes };
     }
   }
-  if (isCounted) fleet.report(key, Purpose.WAS_BROKEN, { level: settings.readFlags });
+  if (isCounted) router.report(key, Purpose.WAS_BROKEN, { level: settings.readFlags });
   return undefined;
 }

@@ -38,7 +38,7 @@ const REPORT_MS = 1_000;
 const REFUSALS_TOLD_MS = 10_000;
 
 /** Every worker has one, which works while that worker is the steward. */
-export class Steward {
+export class MaintenanceWorker {
   readonly pace: Pace;
   readonly digests: Digests;
   readonly #links: LinkMeters;
@@ -139,7 +139,7 @@ export class Steward {
   /** Peers have answered, or declared slots in sync. That may allow the next step, or a report. */
   onResponses(): void {
     const areSlotsNews = this.#noticeSlots();
-    if (areSlotsNews && this.#sinceMs === undefined) this.env.wakeSteward();
+    if (areSlotsNews && this.#sinceMs === undefined) this.env.wakeMaintenanceWorker();
     const isDue = areSlotsNews || this.#failovers.isCatchUpDue || this.#catchUp.isDue || this.#handOvers.isDue;
     if (!isDue || !this.#isAtWork()) return;
     if (this.#failovers.isCatchUpDue) this.#catchUpAll();
@@ -170,10 +170,10 @@ export class Steward {
 
   /** Returns whether this worker became the steward, or is no longer the steward. */
   #noticeRole(): boolean {
-    const isSteward = this.env.native.isSteward();
-    if (isSteward === (this.#sinceMs !== undefined)) return false;
-    this.#sinceMs = isSteward ? this.env.monoMs() : undefined;
-    this.env.log('steward', { isSteward });
+    const isMaintenanceWorker = this.env.native.isMaintenanceWorker();
+    if (isMaintenanceWorker === (this.#sinceMs !== undefined)) return false;
+    this.#sinceMs = isMaintenanceWorker ? this.env.monoMs() : undefined;
+    this.env.log('steward', { isSteward: isMaintenanceWorker });
     this.#isUnsettled = false;
     this.stop();
     this.#links.reset();

@@ -18,7 +18,7 @@ const BATCH = 1_024;
 /** For a client that a store makes: these libraries know no limit to a value's size. */
 const STORE_DEFAULTS: ConnectOptions = { largeValues: true };
 
-/** Key, value, and lifetime in milliseconds: see Shelf.set. */
+/** Key, value, and lifetime in milliseconds: see LibraryItems.set. */
 export type Item = readonly [key: string, value: unknown, ttlMs: number | undefined];
 
 /** The connection of a library's store: to `client`, or else to a client with these options. */
@@ -43,7 +43,7 @@ export function namespaceOf(library: string, name: string | undefined): string {
   return !name || name === library ? library : `${library}/${name.replace(/[%:]/g, encodeURIComponent)}`;
 }
 
-export class Shelf {
+export class LibraryItems {
   readonly #connection: Connection;
   readonly #namespace: string;
   /** The last set of each key that has one under way. */
@@ -56,8 +56,8 @@ export class Shelf {
   }
 
   /** The keys that begin with `name:`. */
-  within(name: string): Shelf {
-    return new Shelf(this.#connection, `${this.#namespace}:${name}`, this.#sets);
+  within(name: string): LibraryItems {
+    return new LibraryItems(this.#connection, `${this.#namespace}:${name}`, this.#sets);
   }
 
   get<T>(key: string): Promise<T | undefined> {

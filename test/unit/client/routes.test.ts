@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { CopyRead } from '../../../src/client/calls/copy-read.js';
-import { parsePushed, parseTopology, Routes } from '../../../src/client/routing/router.js';
+import { parsePushed, parseTopology, Routes } from '../../../src/client/routing/routes.js';
 import type { TopologyView } from '../../../src/cluster/index.js';
 import { handedSlotsFrame, readHandedSlots, readResponse } from '../../../src/protocol/index.js';
 import { epochReplicaSets, NO_NODE, REPLICAS_MAX, SLOTS, slotOf } from '../../../src/ring/index.js';

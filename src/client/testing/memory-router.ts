@@ -13,8 +13,8 @@ import { type LockEnvironment, realEnvironment } from '../locks/environment.js';
 import { LOCK_MARK } from '../locks/store.js';
 import { Near } from '../near/near.js';
 import type { ClientSettings } from '../options.js';
-import { Fleet, type FleetEvents } from '../routing/fleet.js';
-import type { Topology } from '../routing/router.js';
+import { RequestRouter, type RouterEvents } from '../routing/request-router.js';
+import type { Topology } from '../routing/routes.js';
 import { isFor, type Watchable, type Watcher } from '../routing/watches.js';
 import { KeyHistory } from './key-history.js';
 import { LockClock } from './lock-clock.js';
@@ -34,7 +34,7 @@ const UNCERTAIN: ReadonlySet<HengeErrorCode> = new Set(['DEADLINE', 'CONNECTION_
 /** Repetitions within one jump of fake time. Without a limit, a test's `runAllTimers()` would never end. */
 const BURST_MAX = 500;
 
-export class MemoryFleet extends Fleet {
+export class MemoryRouter extends RequestRouter {
   readonly #watches = new MemoryWatches();
   readonly #clock = new LockClock().setRunning(true);
   /** A holder renews its lock however fast a test's time runs. So locks age only while calls fail. */
@@ -47,7 +47,7 @@ export class MemoryFleet extends Fleet {
   #failure: HengeErrorCode | undefined;
   #isClosed = false;
 
-  constructor(settings: ClientSettings, events: FleetEvents) {
+  constructor(settings: ClientSettings, events: RouterEvents) {
     super(settings, events, Date.now, Math.random);
   }
 

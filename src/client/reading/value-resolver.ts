@@ -27,7 +27,7 @@ import { CORRECTIONS } from '../connection/read-reports.js';
 import { decodeHead } from '../large/head.js';
 import type { LargeValues } from '../large/large-values.js';
 import { contentOf, peel } from '../large/layout.js';
-import type { Fleet } from '../routing/fleet.js';
+import type { RequestRouter } from '../routing/request-router.js';
 import type { EntryOptions } from '../tags/call-options.js';
 import { judge, type TagRead, type Verdict } from '../tags/marker-read.js';
 import { msLeft } from '../tags/marker-store.js';
@@ -79,9 +79,9 @@ const HEADS_MAX = 3;
 const IN_PLACE: ReadonlySet<ResultKind> = new Set([ResultKind.VALUE, ResultKind.FRESHNESS]);
 const DECODED: ReadonlySet<ResultKind> = new Set([ResultKind.VALUE, ResultKind.ENTRY, ResultKind.FRESHNESS]);
 
-export class Opener implements Decoder {
+export class ValueResolver implements Decoder {
   constructor(
-    private readonly fleet: Fleet,
+    private readonly router: RequestRouter,
     private readonly tags: Tags,
     private readonly large: LargeValues,
     private readonly classes: Classes,
@@ -179,8 +179,8 @@ export class Opener implements Decoder {
     draft.resultKind = ResultKind.FOUND_BYTES;
     // This read must not be older than the response that led to it.
     draft.mayHedge = false;
-    draft.deadlineMs = msLeft(this.fleet, deadlineAt);
-    return this.fleet.issue(draft) as Promise<Found | Lease>;
+    draft.deadlineMs = msLeft(this.router, deadlineAt);
+    return this.router.issue(draft) as Promise<Found | Lease>;
   }
 
   #readsOf({ scope, tags }: Pick<Tagging, 'scope' | 'tags'>, reading: Opening): TagRead[] {
@@ -252,14 +252,14 @@ export class Opener implements Decoder {
   async #join(head: Found, reading: Opening, finish: (whole: Found) => unknown): Promise<unknown> {
     const { key, flags, lostHeads = [] } = reading;
     if (lostHeads.length >= HEADS_MAX || lostHeads.some((lost) => lost.equals(head.bytes))) return missOf(reading);
-    const deadlineMs = msLeft(this.fleet, reading.deadlineAt);
+    const deadlineMs = msLeft(this.router, reading.deadlineAt);
     const job = { key, deadlineMs, level: flags & RequestFlag.LEVEL_MASK };
     if (DECODED.has(reading.resultKind)) {
       const whole = await this.large.join(job, head.bytes);
       if (whole !== undefined) return finish({ ...head, ...whole });
     } else if (await this.large.isWhole(job, decodeHead(head.bytes))) return finish(head);
     if (reading.isOfItem) return missOf(reading);
-    const again = { ...reading, purpose: Purpose.OWN, deadlineAt: this.fleet.now + deadlineMs };
+    const again = { ...reading, purpose: Purpose.OWN, deadlineAt: this.router.now + deadlineMs };
     const result = await this.read({ ...again, lostHeads: [...lostHeads, head.bytes] });
     if (reading.resultKind === ResultKind.FRESHNESS) return { ...(result as Judged), isBroken: true };
     if (result === undefined) this.#takeBack(head, reading, 'evicted');

@@ -1,5 +1,5 @@
 /**
- * Sends each request to the right node, and sends it again, or elsewhere, if that fails. The rules are in router.ts and
+ * Sends each request to the right node, and sends it again, or elsewhere, if that fails. The rules are in routes.ts and
  * retry.ts, and cluster-map.ts knows the nodes. This file adds the timers and the clock.
  *
  *   issue ──▶ slot ──▶ link ──▶ answer
@@ -28,7 +28,7 @@ import {
 import { HeldCalls } from '../calls/held.js';
 import { requestError } from '../calls/request-error.js';
 import { deadlineError, errorOf, lostError, unsentError } from '../calls/response.js';
-import { Budget, isBehind, type MishapKind, mishapOf, retryAfter, whyNotReady } from '../calls/retry.js';
+import { Budget, isBehind, type RetryReasonKind, retryAfter, retryReasonOf, whyNotReady } from '../calls/retry.js';
 import { SharedReads } from '../calls/shared-reads.js';
 import { checkValue, roomFor, writeFrame } from '../connection/frame-writer.js';
 import type { NodeLink } from '../connection/link.js';
@@ -38,11 +38,11 @@ import { type ClusterEvents, ClusterMap } from './cluster-map.js';
 import { Detours } from './detours.js';
 import { SlowHandOvers } from './hand-overs.js';
 import { Hedges } from './hedges.js';
-import type { FleetSettings } from './options.js';
-import type { Topology } from './router.js';
+import type { RouterSettings } from './options.js';
+import type { Topology } from './routes.js';
 import type { Watchable } from './watches.js';
 
-export interface FleetEvents extends Omit<ClusterEvents, 'refused' | 'lost' | 'returned'> {
+export interface RouterEvents extends Omit<ClusterEvents, 'refused' | 'lost' | 'returned'> {
   /** Number of reads that other copies answered instead of the leader, since the last such event. */
   degraded(count: number): void;
 }
@@ -56,7 +56,7 @@ interface Failed {
 
 type Begun = (call: Call) => void;
 
-export class Fleet {
+export class RequestRouter {
   /** The public methods refuse new calls. Open ones may send further requests until `close`. */
   isClosing = false;
   /** Checks the deadlines of calls that have not reached the fleet. Returns whether any are left. */
@@ -77,8 +77,8 @@ export class Fleet {
   readonly #deadlines: Deadlines;
 
   constructor(
-    private readonly settings: FleetSettings,
-    protected readonly events: FleetEvents,
+    private readonly settings: RouterSettings,
+    protected readonly events: RouterEvents,
     clock: () => number,
     readonly random: () => number,
   ) {
@@ -497,18 +497,18 @@ export class Fleet {
     return true;
   }
 
-  #whyRefused(link: NodeLink, call: Call, status: number, epoch: number): MishapKind {
+  #whyRefused(link: NodeLink, call: Call, status: number, epoch: number): RetryReasonKind {
     switch (status) {
       case Status.MOVED:
         return this.#whyMoved(link, call, epoch);
       case Status.NOT_READY:
         return whyNotReady(this.#map.routes?.isChanging === true, call.attempts);
       default:
-        return mishapOf(status);
+        return retryReasonOf(status);
     }
   }
 
-  #whyMoved(link: NodeLink, call: Call, epoch: number): MishapKind {
+  #whyMoved(link: NodeLink, call: Call, epoch: number): RetryReasonKind {
     if (isBehind(epoch, this.#map.epoch, call.attempts)) return 'behind';
     if (!isKeyed(call.opcode)) return 'moved';
     const slot = slotOf(call.key);
@@ -533,7 +533,7 @@ export class Fleet {
     }
   }
 
-  #retry(call: Call, kind: MishapKind, status: number, from?: Failed): void {
+  #retry(call: Call, kind: RetryReasonKind, status: number, from?: Failed): void {
     call.tracker?.returned();
     if (kind === 'lost') call.marks |= Mark.LOST;
     this.#budget.earn(this.#issued);
@@ -552,7 +552,7 @@ export class Fleet {
     else call.fail(from?.error === undefined ? this.#errorFor(call, status) : lostError(call, from.error));
   }
 
-  #again(call: Call, kind: MishapKind, status: number, delayMs: number, from: Failed | undefined): void {
+  #again(call: Call, kind: RetryReasonKind, status: number, delayMs: number, from: Failed | undefined): void {
     // A replica that is not in sync refused the read, so only the leader may answer it.
     if (kind === 'notInSync') call.level = ReadFlag.PRIMARY;
     if (!isKeyed(call.opcode)) {
