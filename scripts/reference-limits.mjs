@@ -38,7 +38,7 @@ const client = () => [
     ['a TTL', time(`${SPEC}#TTL_MS_MAX`)],
     ['`deadlineMs`', time('src/client/base/times.ts#DEADLINE_MS_MAX')],
     ['requests in flight to one node', count('src/client/connection/options.ts#IN_FLIGHT_MAX')],
-    ['loads that wait for `loadsMax`', count('src/client/loading/turns.ts#QUEUED_MAX')],
+    ['loads that wait for `loadsMax`', count('src/client/loading/permits.ts#QUEUED_MAX')],
     ['tags of a value', count('src/client/tags/options.ts#TAGS_MAX')],
     ['a tag', bytes('src/client/tags/options.ts#TAG_BYTES_MAX')],
     ['tags of one `invalidateTags`', count('src/client/tags/invalidations.ts#INVALIDATED_MAX')],

@@ -3,7 +3,7 @@
  * the old value after a write was acknowledged, while 10,000 other keys are written a second.
  */
 
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { Henge } from '../../src/index.js';
 import { PacedProcess } from '../load/paced-process.js';
 import { type Context, type Measurement, roundsOf, type Suite, versus } from '../suite.js';
@@ -54,7 +54,7 @@ async function outdatedMs(near: Henge, other: Henge): Promise<number[]> {
     for (let i = 0; i < 2; i++) await near.get(KEY);
     await other.set(KEY, change);
     const writtenAt = performance.now();
-    while ((await near.get(KEY)) !== change) await turn();
+    while ((await near.get(KEY)) !== change) await nextIteration();
     times.push(performance.now() - writtenAt);
   }
   return times.sort((a, b) => a - b);

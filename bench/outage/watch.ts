@@ -11,7 +11,7 @@ const RATE = 200;
 const PORTION_MS = 5;
 const KEYS = 1_000;
 /** Time for the last calls to end: twice the client's default deadline. */
-const PATIENCE_MS = 2_000;
+const TIMEOUT_MS = 2_000;
 
 interface Timed {
   readonly begunAtMs: number;
@@ -51,7 +51,7 @@ export async function watch(
     batchMs: PORTION_MS,
     inFlight: Number.POSITIVE_INFINITY,
     durationMs: Math.max(...seconds) * 1_000,
-    drainMs: PATIENCE_MS,
+    drainMs: TIMEOUT_MS,
   });
   const nowMs = performance.now();
   const timesOf = (name: CallName, second: number): Times => {

@@ -15,17 +15,17 @@ const JOBS = Math.min(
 export class BuildError extends Error {}
 
 /** Work that waits for its turn, and how much is under way. */
-const turns = { waiting: [], running: 0 };
+const permits = { waiting: [], running: 0 };
 
 /** Does the work once fewer than JOBS others are under way. */
 export async function inTurn(work) {
-  if (turns.running < JOBS) turns.running += 1;
-  else await new Promise((start) => turns.waiting.push(start));
+  if (permits.running < JOBS) permits.running += 1;
+  else await new Promise((start) => permits.waiting.push(start));
   try {
     return await work();
   } finally {
-    const next = turns.waiting.shift();
-    if (next === undefined) turns.running -= 1;
+    const next = permits.waiting.shift();
+    if (next === undefined) permits.running -= 1;
     else next();
   }
 }

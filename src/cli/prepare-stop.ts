@@ -1,6 +1,6 @@
 /**
  * `henge prepare-stop`: waits until the cluster can spare a node, and reserves the turn to stop for it. The node
- * decides (cluster/control/stop-turn.ts); this asks it again and again. Stopping is left to the service manager.
+ * decides (cluster/control/stop-permit.ts); this asks it again and again. Stopping is left to the service manager.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from 'commander';

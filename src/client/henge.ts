@@ -8,7 +8,7 @@ import { deprecate } from './base/deprecation.js';
 import { closedError, type HengeError } from './base/errors.js';
 import type { Key } from './base/key.js';
 import { appNow } from './base/moment.js';
-import { performance, setTimeout, turns } from './base/timers.js';
+import { eventLoop, performance, setTimeout } from './base/timers.js';
 import { type Draft, rawDraft } from './calls/call.js';
 import { type CallOptions, deadlineOf } from './calls/options.js';
 import { type Carrier, type ChannelCounts, Channels } from './channels/channels.js';
@@ -115,7 +115,7 @@ function assemble(
   const { compression, unsentBytesMax, classes } = settings;
   const appKey = (key: Key): Key => (settings.hashTags ? key : (unescapeBraces(key) ?? key));
   const appError = <E>(error: E): E => (settings.hashTags ? error : withAppKey(error));
-  const look = (error?: HengeError): void => turns.nextTick(() => channels.carrier.look(error));
+  const look = (error?: HengeError): void => eventLoop.nextTick(() => channels.carrier.look(error));
   const router = makeRouter(settings, {
     topology: (topology) => {
       emit('topology', topology);
@@ -191,7 +191,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
       if (event === 'refreshFailed') counts.refreshFailed++;
       // Listeners run in a later tick: an exception in one of them must not interrupt the client.
       const tell = (): void => void (events as EventEmitter).emit(event, ...values);
-      turns.nextTick(() => (this.#heldEvents === undefined ? tell() : this.#heldEvents.push(tell)));
+      eventLoop.nextTick(() => (this.#heldEvents === undefined ? tell() : this.#heldEvents.push(tell)));
     };
     const loaderEnded: LoadEvents['loaderEnded'] = (scope, run) => publishLoad(this, scope, run);
     const parts = assemble(settings, makeRouter, { emit, loaderEnded }, makeCarrier);
@@ -229,7 +229,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
     const held: (() => void)[] = [];
     this.#heldEvents = held;
     await router.connected(deadlineAt - router.now);
-    turns.nextTick(() => {
+    eventLoop.nextTick(() => {
       this.#heldEvents = undefined;
       for (const tell of held) tell();
     });

@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import type { RebalanceStatus } from './control/progress.js';
-import type { StopVerdict } from './control/stop-turn.js';
+import type { StopVerdict } from './control/stop-permit.js';
 import type { Obstacle } from './health/obstacles.js';
 import type { SwapPlan } from './load/swaps.js';
 import type { LossSummary } from './losses.js';

@@ -212,7 +212,7 @@ export const AliveRecord = z.object({
   droppedItems: z.number().exactOptional(),
   /** It is about to stop, and will return. Other nodes take over its slots before it stops. */
   isResting: z.boolean().default(false),
-  /** It has the turn to stop, or asks for it (control/stop-turn.ts). */
+  /** It has the turn to stop, or asks for it (control/stop-permit.ts). */
   stopClaim: z.number().exactOptional(),
   /** The process holds the name, but does not serve yet. Other nodes treat the node as absent. */
   isStarting: z.boolean().default(false),

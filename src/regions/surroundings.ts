@@ -76,7 +76,7 @@ export class Troubles {
   }
 
   lasting(failoverMs: number): string | undefined {
-    const patienceMs = failoverMs - Troubles.#UNNOTICED_MS;
-    return [...this.#byLoop.values()].find(({ sinceMs }) => nowMs() - sinceMs >= patienceMs)?.message;
+    const timeoutMs = failoverMs - Troubles.#UNNOTICED_MS;
+    return [...this.#byLoop.values()].find(({ sinceMs }) => nowMs() - sinceMs >= timeoutMs)?.message;
   }
 }

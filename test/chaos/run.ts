@@ -107,11 +107,11 @@ export async function run(scenario: Scenario, seed: number): Promise<Verdict> {
  */
 async function settle(stage: Stage): Promise<number | undefined> {
   const { cluster, gone } = stage;
-  const patienceMs = gone.length > 0 ? 4 * GRACE_MS : STEADY_MS_MAX;
-  let lack = await lacksAfter(cluster, patienceMs);
+  const timeoutMs = gone.length > 0 ? 4 * GRACE_MS : STEADY_MS_MAX;
+  let lack = await lacksAfter(cluster, timeoutMs);
   if (lack !== undefined && gone.length > 0) {
     await stage.removeGone();
-    lack = await lacksAfter(cluster, STEADY_MS_MAX - patienceMs);
+    lack = await lacksAfter(cluster, STEADY_MS_MAX - timeoutMs);
   }
   if (lack === undefined) {
     stage.note('the cluster is whole');

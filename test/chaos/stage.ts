@@ -22,7 +22,7 @@ import { lacksAfter } from './steady.js';
 import { around, type Way } from './ways.js';
 
 /** How long a command may run, or a change may take to begin, before it counts as broken. */
-const PATIENCE_MS = 40_000;
+const TIMEOUT_MS = 40_000;
 /** A command that a fault has refused or broken is run again after this time. */
 const REPEAT_MS = 2_000;
 /** Clients notice the return of a node this much later than a new client does. */
@@ -321,16 +321,16 @@ export class Stage {
   async tryTo(...words: readonly string[]): Promise<Finished | undefined> {
     const command = `henge ${words.join(' ')}`;
     this.note(command);
-    const late = sleep(PATIENCE_MS, undefined, { ref: false });
+    const late = sleep(TIMEOUT_MS, undefined, { ref: false });
     const ended = await Promise.race([this.cluster.operate(...words), late]);
-    if (ended === undefined) this.complain(`${command}: still runs after ${PATIENCE_MS / 1000} s`);
+    if (ended === undefined) this.complain(`${command}: still runs after ${TIMEOUT_MS / 1000} s`);
     else this.note(`${command}: exit status ${ended.status}, ${ended.stderr.trim()}`);
     return ended ?? undefined;
   }
 
   /** Repeats `henge WORDS` until it succeeds, since a fault may refuse or break it. */
   async insist(...words: readonly string[]): Promise<void> {
-    for (const untilMs = nowMs() + PATIENCE_MS; nowMs() < untilMs; await sleep(REPEAT_MS)) {
+    for (const untilMs = nowMs() + TIMEOUT_MS; nowMs() < untilMs; await sleep(REPEAT_MS)) {
       const ended = await this.tryTo(...words);
       if (ended === undefined || ended.status === 0) return;
     }
@@ -339,7 +339,7 @@ export class Stage {
 
   /** Resolves when a change of members has moved this part of its slots, from 0 to 1. */
   async hasMoved(part: number): Promise<void> {
-    const untilMs = nowMs() + PATIENCE_MS;
+    const untilMs = nowMs() + TIMEOUT_MS;
     while (nowMs() < untilMs) {
       const { state, slotsDone, slotsTotal } = await this.#progress();
       if (state !== 'idle' && slotsTotal > 0 && slotsDone >= part * slotsTotal) {
@@ -347,12 +347,12 @@ export class Stage {
       }
       await sleep(POLL_MS);
     }
-    this.complain(`no change of members reached ${part * 100} % within ${PATIENCE_MS / 1000} s`);
+    this.complain(`no change of members reached ${part * 100} % within ${TIMEOUT_MS / 1000} s`);
   }
 
   async becomesWhole(after: string): Promise<void> {
-    const lack = await lacksAfter(this.cluster, PATIENCE_MS);
-    if (lack !== undefined) this.complain(`${after}, and ${PATIENCE_MS / 1000} s later: ${lack}`);
+    const lack = await lacksAfter(this.cluster, TIMEOUT_MS);
+    if (lack !== undefined) this.complain(`${after}, and ${TIMEOUT_MS / 1000} s later: ${lack}`);
   }
 
   /** Waits until every kind of call is quick. */

@@ -37,7 +37,7 @@ import { type Counts, countsOf, Tally } from '../support/read-counts.js';
 import { FRAMEWORKS, type StartApp } from '../support/session-apps.js';
 import { serveExpress, serveFastify, Visitor } from '../support/web.js';
 
-const PATIENT = { timeout: 10_000, interval: 20 };
+const LONG_TIMEOUT = { timeout: 10_000, interval: 20 };
 const HOUR_MS = 3_600_000;
 /** Keyv 6 deletes a key whose lifetime ends before the store gets it. */
 const BRIEF_MS = 200;
@@ -69,7 +69,7 @@ async function listOf(keys: Keyspace, prefix = ''): Promise<string[]> {
 }
 
 const untilExpired = (keys: Keyspace, name: string) =>
-  expect.poll(async () => (await listOf(keys)).some((key) => key.endsWith(name)), PATIENT).toBe(false);
+  expect.poll(async () => (await listOf(keys)).some((key) => key.endsWith(name)), LONG_TIMEOUT).toBe(false);
 
 const library = (open: (scene: Scene) => Library | Promise<Library>) => async (scene: Scene) => {
   const { lookUp, set, delete: remove, inspect } = await open(scene);
@@ -213,7 +213,7 @@ const next = (kind: string) => async (scene: Scene) => {
   const [one, other] = [nextOf(scene, kind), nextOf(scene, kind)];
   const prefix = kind === 'FETCH' || kind === 'IMAGE' ? `${kind.toLowerCase()}:` : 'page:';
   await one.visit('brief', 'absent', { expire: 0.001 });
-  await expect.poll(() => listOf(scene.keys, prefix), PATIENT).toEqual([]);
+  await expect.poll(() => listOf(scene.keys, prefix), LONG_TIMEOUT).toEqual([]);
   await one.visit('brief', 'expired');
   for (const { visit } of [one, one, other, other]) await visit('large', 'absent', { text: LARGE });
   for (const { visit } of [one, one, other]) await visit('small');
@@ -310,10 +310,10 @@ const CASES = ROWS.flatMap(([name, run, counts]) =>
 );
 
 it.for(CASES)('counts as $name does, with near: $near', async ({ run, counts, near }) => {
-  const patience = { connectDeadlineMs: 30_000, deadlineMs: 30_000 };
-  await using client = await Henge.connect({ seeds: node.address, largeValues: true, near, ...patience });
+  const timeouts = { connectDeadlineMs: 30_000, deadlineMs: 30_000 };
+  await using client = await Henge.connect({ seeds: node.address, largeValues: true, near, ...timeouts });
   const [namespace, tally] = [`row${++rows}`, new Tally()];
   await run({ keys: client.namespace(namespace), namespace, tally });
   expect(tally.counts).toEqual(counts);
-  await expect.poll(() => countsOf(client, `${namespace}:`), PATIENT).toEqual(tally.counts);
+  await expect.poll(() => countsOf(client, `${namespace}:`), LONG_TIMEOUT).toEqual(tally.counts);
 });

@@ -11,7 +11,7 @@ import { TestAuthority } from '../support/certificates.js';
 import { TestCluster } from '../support/cluster.js';
 import { TestDaemon } from '../support/daemon.js';
 
-const PATIENCE = { timeout: 15_000, interval: 100 };
+const POLL_TIMEOUT = { timeout: 15_000, interval: 100 };
 const endOf = (file: string): number => Date.parse(new X509Certificate(readFileSync(file)).validTo) / 1_000;
 const expiry = (node: TestDaemon, kind = 'node'): Promise<number> =>
   node.metric(`henge_certificate_expiry_timestamp_seconds{certificate="${kind}"}`);
@@ -29,15 +29,15 @@ test('a certificate replaces a good one only while it is valid', async () => {
 
   authority.issue('a', { endsInMs: -1_000 });
   node.signal('SIGHUP');
-  await expect.poll(() => JSON.stringify(node.log), PATIENCE).toMatch(/certificate-not-renewed.*expired at/);
+  await expect.poll(() => JSON.stringify(node.log), POLL_TIMEOUT).toMatch(/certificate-not-renewed.*expired at/);
   await using client = await Henge.connect({ seeds: node.address, tls: { ca: readFileSync(authority.file) } });
   expect(await client.get('key')).toBeUndefined();
   expect(await expiry(node)).toBe(good);
 
   authority.issue('a', { beginsInMs: 3_000 });
   node.signal('SIGHUP');
-  await expect.poll(() => JSON.stringify(node.log), PATIENCE).toContain('not valid before');
-  await expect.poll(() => expiry(node), PATIENCE).toBe(endOf(files.cert));
+  await expect.poll(() => JSON.stringify(node.log), POLL_TIMEOUT).toContain('not valid before');
+  await expect.poll(() => expiry(node), POLL_TIMEOUT).toBe(endOf(files.cert));
 });
 
 test('a node is not ready while its certificate has expired', async () => {
@@ -49,7 +49,7 @@ test('a node is not ready while its certificate has expired', async () => {
   expect([response.status, await response.text()]).toEqual([503, expect.stringContaining('certificate expired at')]);
   authority.issue('a');
   node.signal('SIGHUP');
-  await expect.poll(async () => (await fetch(`${node.http}/readyz`)).status, PATIENCE).toBe(200);
+  await expect.poll(async () => (await fetch(`${node.http}/readyz`)).status, POLL_TIMEOUT).toBe(200);
 });
 
 test('henge status gives the TLS error that keeps a node from joining', async () => {
@@ -62,7 +62,9 @@ test('henge status gives the TLS error that keeps a node from joining', async ()
   await using cluster = await TestCluster.startIn(places, 'a');
   await cluster.startNode('b');
   const words = ['status', `--seeds=${cluster.node('a').address}`, `--tls-ca=${authority.file}`];
-  await expect.poll(async () => (await henge(words)).stdout, PATIENCE).toMatch(/cannot reach b at \S+ TLS: .*issuer/);
+  await expect
+    .poll(async () => (await henge(words)).stdout, POLL_TIMEOUT)
+    .toMatch(/cannot reach b at \S+ TLS: .*issuer/);
 });
 
 const hasOpenssl = spawnSync('openssl', ['version']).status === 0;

@@ -10,12 +10,12 @@ import { clientOutside } from '../support/outside.js';
 import { describeBuilds, EARLY_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 
-const PATIENT = { deadlineMs: 20_000, connectDeadlineMs: 20_000 };
+const LONG_TIMEOUT = { deadlineMs: 20_000, connectDeadlineMs: 20_000 };
 /** A node is alone in its zone, so that a client's zone decides which node serves its channels. */
 const ZONES = Object.fromEntries([...'abcd'].map((name) => [name, { words: [`--zone=${name}`] }]));
 
 async function clientAt(cluster: TestCluster, zone: string): Promise<Henge> {
-  const client = await Henge.connect({ seeds: cluster.seeds, zone, ...PATIENT });
+  const client = await Henge.connect({ seeds: cluster.seeds, zone, ...LONG_TIMEOUT });
   await client.stats(zone);
   return client;
 }
@@ -28,7 +28,7 @@ test('a join, a drain and a rolling restart lose no message', { timeout: 180_000
   await using c = await clientAt(cluster, 'c');
   let running = [...'abc'];
   using balancer = await FaultProxy.open(() => running.map((name) => cluster.node(name).address));
-  await using outside = clientOutside((to) => to, { seeds: balancer.address, forward: 'always', ...PATIENT });
+  await using outside = clientOutside((to) => to, { seeds: balancer.address, forward: 'always', ...LONG_TIMEOUT });
   const clients = [a, b, c, outside];
   const subscriptions = clients.map((client) => client.subscribe({ prefix: 'from:' }));
   await Promise.all(subscriptions.map(({ ready }) => ready));
@@ -79,7 +79,7 @@ test.for(['killed', 'frozen'])('a node that is %s gives a gap, and its clients g
 test('messages that a node without a majority has refused are sent again, in order', async () => {
   // Each worker holds messages for its own 2 s, so a retry at a second one would still wait at the deadline.
   await using cluster = await TestCluster.startIn(ZONES, 'abc', '--workers=1');
-  await using client = await Henge.connect({ seeds: cluster.node('a').address, forward: 'always', ...PATIENT });
+  await using client = await Henge.connect({ seeds: cluster.node('a').address, forward: 'always', ...LONG_TIMEOUT });
   const subscription = client.subscribe('c');
   await subscription.ready;
   await client.publish('c', 'first');

@@ -8,7 +8,7 @@ import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { inBatches } from '../support/releases/stock.js';
 
 const SLOW = { timeout: 180_000 };
-const PATIENCE = { timeout: 60_000, interval: 100 };
+const POLL_TIMEOUT = { timeout: 60_000, interval: 100 };
 const KEYS = Array.from({ length: 3_000 }, (_, index) => (index % 3 === 0 ? `{tag}${index}` : `k${index}`));
 /** More prefixes than a node remembers. */
 const FORGETTING_CLEARS = 1_100;
@@ -40,7 +40,7 @@ async function clearWithoutC(cluster: MixedCluster, build: Build, ack: 'one' | '
   await cluster.node('c').kill();
   const clear = () => client.namespace('cleared').clear({ ack: ack === 'one' ? 'one' : 'quorum' });
   // A released client fails while the dead node is still listed.
-  await (build === TODAY ? clear() : vi.waitFor(clear, PATIENCE));
+  await (build === TODAY ? clear() : vi.waitFor(clear, POLL_TIMEOUT));
   return client;
 }
 
@@ -88,7 +88,7 @@ test('FLUSHDB holds when a paused node goes on, and spares the other databases',
     for (const redis of [flushed, kept]) await redis.mset(KEYS.flatMap((key) => [key, 'old']));
     await cluster.settles();
     await cluster.node('c').freeze();
-    await vi.waitFor(() => flushed.flushdb(), PATIENCE);
+    await vi.waitFor(() => flushed.flushdb(), POLL_TIMEOUT);
     process.kill(-cluster.node('c').pid, 'SIGCONT');
     await cluster.settles();
 

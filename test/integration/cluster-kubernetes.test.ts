@@ -15,7 +15,7 @@ import { chartRules, hasKubernetes, START_MS_MAX, TestKubernetes } from '../supp
 import { SteadyLoad } from '../support/steady-load.js';
 
 const KEYS = Array.from({ length: 200 }, (_, index) => `key-${index}`);
-const PATIENCE = { timeout: 60_000, interval: 100 };
+const POLL_TIMEOUT = { timeout: 60_000, interval: 100 };
 const LEASE_MS = 3_000;
 const ODD_NAME = 'Node_4.eu';
 
@@ -39,7 +39,7 @@ function becomes(client: Henge, names: readonly string[]): Promise<void> {
     const { members, next } = await client.topology();
     return next ? [] : members.map(({ name, state }) => `${name} ${state}`).sort();
   };
-  return expect.poll(states, PATIENCE).toEqual(names.map((name) => `${name} in`).sort());
+  return expect.poll(states, POLL_TIMEOUT).toEqual(names.map((name) => `${name} in`).sort());
 }
 
 const coordinatorOf = async (cluster: TestCluster): Promise<string> =>
@@ -69,7 +69,7 @@ describe.runIf(hasKubernetes)('a cluster with its registry in Kubernetes', { tim
     const whole = async () => {
       await becomes(client, names);
       const isInSync = (name: string) => cluster.node(name).metric('henge_in_sync');
-      await expect.poll(() => Promise.all(names.map(isInSync)), PATIENCE).toEqual([1, 1, 1]);
+      await expect.poll(() => Promise.all(names.map(isInSync)), POLL_TIMEOUT).toEqual([1, 1, 1]);
     };
     cluster.node('b').signal('SIGTERM');
     expect(await cluster.node('b').ended).toBe(0);
@@ -80,14 +80,14 @@ describe.runIf(hasKubernetes)('a cluster with its registry in Kubernetes', { tim
     await kubernetes.request('DELETE', '/api/v1/namespaces/shop/configmaps?labelSelector=henge.dev/cluster=changes');
     const keys = ['topology', 'coordinator', ...names.flatMap((name) => [`members/${name}`, `alive/${name}`] as const)];
     for (const key of keys as RecordKey[]) {
-      await expect.poll(() => cluster.record(key), PATIENCE).toBeDefined();
+      await expect.poll(() => cluster.record(key), POLL_TIMEOUT).toBeDefined();
     }
     expect(await cluster.record('config')).toEqual(config);
     await load.goesOn(KEYS.length);
     expect(load.failures, String(load.lastFailure)).toBe(0);
 
     for (const isCoordinator of [false, true]) {
-      await expect.poll(() => coordinatorOf(cluster), PATIENCE).not.toBe('');
+      await expect.poll(() => coordinatorOf(cluster), POLL_TIMEOUT).not.toBe('');
       const coordinator = await coordinatorOf(cluster);
       const victim = names.find((name) => (name === coordinator) === isCoordinator) ?? '';
       const witness = names.find((name) => name !== victim) ?? '';
@@ -141,6 +141,6 @@ describe.runIf(hasKubernetes)('a cluster with its registry in Kubernetes', { tim
     await Promise.all([replaceCoordinator(serving, steady), replaceCoordinator(fencing, halting)]);
     await Promise.all([becomes(served, [...'abc']), becomes(fenced, [...'abc'])]);
     expect(await steady.lost()).toEqual([]);
-    await expect.poll(() => halting.lost().catch(String), PATIENCE).toEqual([]);
+    await expect.poll(() => halting.lost().catch(String), POLL_TIMEOUT).toEqual([]);
   });
 });

@@ -1,19 +1,19 @@
 /** Deadlines in a process whose event loop is slow or blocked. Lateness is counted in turns, not in time. */
 import { readFileSync } from 'node:fs';
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { scratch } from '../../rig/folders.js';
 import { pause } from '../../rig/process.js';
 import { HengeRateLimitStore, HengeThrottlerStorage } from '../../src/adapters/rate-limit/index.js';
 import { HengeSessionStore } from '../../src/adapters/session/index.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
-import { block, slowTurns } from '../support/busy-loop.js';
+import { block, slowIterations } from '../support/busy-loop.js';
 import { TestAuthority } from '../support/certificates.js';
 import { TestDaemon } from '../support/daemon.js';
 
 const DEADLINE_MS = 1_000;
-const TURN_MS = 100;
-const PATIENT = { deadlineMs: 30_000 };
+const ITERATION_MS = 100;
+const LONG_TIMEOUT = { deadlineMs: 30_000 };
 const LARGE = Buffer.alloc(2_000_000, 'large');
 
 let node: TestDaemon;
@@ -30,8 +30,8 @@ beforeAll(async () => {
 
 test('every kind of call to a frozen node ends within its deadline and three slow turns', async () => {
   await using cache = await Henge.connect(options);
-  await using patient = await Henge.connect({ ...options, ...PATIENT });
-  await cache.publish('news', 1, PATIENT);
+  await using patient = await Henge.connect({ ...options, ...LONG_TIMEOUT });
+  await cache.publish('news', 1, LONG_TIMEOUT);
   const sessions = new HengeSessionStore(patient, { deadlineMs: DEADLINE_MS });
   const throttler = new HengeThrottlerStorage(cache, { name: 'api' });
   const hit = () => throttler.increment('ada', 60_000, 5, 60_000, 'default');
@@ -59,11 +59,11 @@ test('every kind of call to a frozen node ends within its deadline and three slo
     limit: () => limiter.increment('ada'),
     visit: () => new HengeSessionStore(cache).get('id'),
     logout: () => sessions.destroy('id'),
-    secondHit: () => turn().then(hit),
+    secondHit: () => nextIteration().then(hit),
   };
   await Promise.all(node.workerPids.map(pause));
   onTestFinished(() => void node.signalAll('SIGCONT'));
-  using loop = slowTurns(TURN_MS);
+  using loop = slowIterations(ITERATION_MS);
 
   const ended = Object.entries(calls).map(async ([name, call]) => {
     await call().catch(() => undefined);
@@ -71,11 +71,11 @@ test('every kind of call to a frozen node ends within its deadline and three slo
   });
   const deadlineAt = performance.now() + DEADLINE_MS;
 
-  expect((await Promise.all(ended)).filter(([, turns]) => turns > 3)).toEqual([]);
+  expect((await Promise.all(ended)).filter(([, iterations]) => iterations > 3)).toEqual([]);
 });
 
 test("an adapter's request is issued in the turn of its call, from which its deadline counts", async () => {
-  await using cache = await Henge.connect({ ...options, ...PATIENT });
+  await using cache = await Henge.connect({ ...options, ...LONG_TIMEOUT });
   const sessions = new HengeSessionStore(cache);
   const limiter = new HengeRateLimitStore(cache, { name: 'api' });
   limiter.init({ windowMs: 60_000 });
@@ -91,9 +91,9 @@ test("an adapter's request is issued in the turn of its call, from which its dea
 test.for(['before', 'after'])('a block %s the requests are sent fails no call', { tags: ['slow'] }, async (when) => {
   await using cache = await Henge.connect(options);
   const pages = Array.from({ length: 2_000 }, (_, at) => [`page:${at}`, 'p'.repeat(2_000)] as const);
-  await cache.setMany([...pages, ['large', LARGE], ['once', 1]], PATIENT);
-  await cache.set('tagged', 1, { tags: ['kept'], ...PATIENT });
-  await cache.publish('news', 1, PATIENT);
+  await cache.setMany([...pages, ['large', LARGE], ['once', 1]], LONG_TIMEOUT);
+  await cache.set('tagged', 1, { tags: ['kept'], ...LONG_TIMEOUT });
+  await cache.publish('news', 1, LONG_TIMEOUT);
   const lost: string[] = [];
   cache.on('down', (address) => lost.push(address));
 
@@ -114,13 +114,13 @@ test.for(['before', 'after'])('a block %s the requests are sent fails no call', 
 
 test('a healthy node answers although each turn is longer than the deadline', { tags: ['slow'] }, async () => {
   await using cache = await Henge.connect(options);
-  await cache.set('key', 1, PATIENT);
-  using _loop = slowTurns(300);
+  await cache.set('key', 1, LONG_TIMEOUT);
+  using _loop = slowIterations(300);
   for (let round = 0; round < 3; round++) expect(await cache.get('key', { deadlineMs: 200 })).toBe(1);
 });
 
 test('each refused call of a burst has an error with its own key, and only the first have a stack trace', async () => {
-  await using cache = await Henge.connect({ ...options, ...PATIENT, largeValues: false, inFlightMax: 10 });
+  await using cache = await Henge.connect({ ...options, ...LONG_TIMEOUT, largeValues: false, inFlightMax: 10 });
   const { stackTraceLimit } = Error;
   const burst = () => Array.from({ length: 1_000 }, (_, at) => cache.set(`k${at}`, 1).catch((error) => error));
   for (let round = 0; round < 2; round++) {

@@ -12,7 +12,7 @@ import { TestDaemon } from '../support/daemon.js';
 import { skipWithout } from '../support/io-uring.js';
 
 const LIMIT = 128;
-const PATIENT = { timeout: 60_000 };
+const LONG_TIMEOUT = { timeout: 60_000 };
 const SLOW = { timeout: 120_000 };
 const NO_PRLIMIT = [!isInstalled('prlimit'), 'prlimit is not installed (util-linux)'] as const;
 
@@ -55,24 +55,24 @@ test.for(['io_uring', 'epoll'] as const)('clients are refused and nodes connect,
       () => true,
       () => false,
     );
-  await expect.poll(isCopied, PATIENT).toBe(true);
+  await expect.poll(isCopied, LONG_TIMEOUT).toBe(true);
   // Clients have every descriptor below the new limit already.
   using redis = pool(targetOf(a.redis), LIMIT + 10, 'PING\r\n');
-  await expect.poll(() => redis.replies.length, PATIENT).toBe(LIMIT + 10);
+  await expect.poll(() => redis.replies.length, LONG_TIMEOUT).toBe(LIMIT + 10);
   limit(a.workerPids[0]);
 
-  await expect.poll(() => redis.replies, PATIENT).toContain('-ERR max number of clients reached\r\n');
+  await expect.poll(() => redis.replies, LONG_TIMEOUT).toContain('-ERR max number of clients reached\r\n');
   const refusal = () => Henge.connect({ seeds: a.address, connectDeadlineMs: 1_000 }).then((it) => it.close(), String);
-  await expect.poll(refusal, PATIENT).toMatch('out of file descriptors');
+  await expect.poll(refusal, LONG_TIMEOUT).toMatch('out of file descriptors');
   expect((await a.event('out-of-descriptors')).msg).toMatch(/only 128 open files.*LimitNOFILE/);
-  await expect.poll(() => a.metric('henge_connections_rejected_total'), PATIENT).toBeGreaterThan(0);
+  await expect.poll(() => a.metric('henge_connections_rejected_total'), LONG_TIMEOUT).toBeGreaterThan(0);
 
   using _silent = pool(targetOf(a.address), 50);
   const b = cluster.node('b');
   const lines = b.log.length;
   process.kill(b.workerPids[0] as number, 'SIGKILL');
   await b.event('worker-ready', lines);
-  await expect.poll(isCopied, PATIENT).toBe(true);
+  await expect.poll(isCopied, LONG_TIMEOUT).toBe(true);
   expect(a.log.filter(({ event }) => event === 'out-of-descriptors')).toHaveLength(1);
 });
 
@@ -85,7 +85,7 @@ test('the HTTP port and the Unix socket leave descriptors for the node itself', 
   limit(node.workerPids[0]);
   {
     using _local = pool({ path }, LIMIT);
-    await expect.poll(refusals, PATIENT).toBeGreaterThan(0);
+    await expect.poll(refusals, LONG_TIMEOUT).toBeGreaterThan(0);
   }
 
   limit(node.child.pid);

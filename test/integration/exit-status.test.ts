@@ -7,7 +7,7 @@ import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/index.js';
 import { TestDaemon } from '../support/daemon.js';
 
-const PATIENCE = { timeout: 60_000, interval: 200 };
+const POLL_TIMEOUT = { timeout: 60_000, interval: 200 };
 
 function run(home: string, node: TestDaemon, ...words: readonly string[]) {
   return henge(words, { HENGE_SEEDS: node.address, HENGE_REGISTRY: `dir:${join(home, 'none')}` });
@@ -21,7 +21,7 @@ function repeating(call: () => Promise<unknown>): Disposable {
 
 async function expectProblem(home: string, node: TestDaemon, client: Henge, text: string): Promise<void> {
   const [{ name = '' } = {}] = (await client.topology()).members;
-  await expect.poll(async () => String((await client.stats(name)).warnings), PATIENCE).toContain(text);
+  await expect.poll(async () => String((await client.stats(name)).warnings), POLL_TIMEOUT).toContain(text);
   for (const command of ['status', 'doctor']) {
     const ended = await run(home, node, command, '--deadline=10s');
     expect(ended).toMatchObject({ status: 1, stdout: expect.stringContaining(text) });

@@ -8,7 +8,7 @@ import { Opcode, Status } from '../../src/protocol/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { NodeDoor } from '../support/node-door.js';
 
-const PATIENCE = { timeout: 30_000, interval: 50 };
+const POLL_TIMEOUT = { timeout: 30_000, interval: 50 };
 const DEADLINE_MS = 10_000;
 /** The level of a write that waits for every copy. */
 const ALL = 2;
@@ -23,7 +23,7 @@ function forwarding(address: string, target: string, credentials?: Credentials):
     if (response === 'OK') return door;
     door[Symbol.dispose]();
     throw new Error(response);
-  }, PATIENCE);
+  }, POLL_TIMEOUT);
 }
 
 const jsonOf = (response: string) => JSON.parse(response.replace(/^OK /, ''));
@@ -71,7 +71,9 @@ describe('a node of a cluster with users', () => {
     expect(jsonOf(await door.ask(Opcode.STATS)).name).toBe('b');
     const slots = JSON.stringify({ kind: 'slots' });
     expect(await door.ask(Opcode.OPERATE, '', slots)).toBe(await b.ask(Opcode.OPERATE, '', slots));
-    await expect.poll(() => door.ask(Opcode.OPERATE, '', '{"kind":"traffic"}'), PATIENCE).toContain('forwarded by a');
+    await expect
+      .poll(() => door.ask(Opcode.OPERATE, '', '{"kind":"traffic"}'), POLL_TIMEOUT)
+      .toContain('forwarded by a');
     expect(await door.ask(Opcode.OPERATE, '', 'no JSON')).toMatch(/^REFUSED unknown command/);
   });
 
@@ -114,8 +116,8 @@ describe('a node of a cluster with users', () => {
 
   test('counts what it forwards, and only nodes that were asked to forward connect for it', async () => {
     const metric = (name: string, metric: string) => () => cluster.node(name).metric(metric, 'admin:password');
-    await expect.poll(metric('a', 'henge_forwarded_total'), PATIENCE).toBeGreaterThan(KEYS.length);
-    await expect.poll(metric('b', 'henge_forwarder_connections'), PATIENCE).toBe(1);
+    await expect.poll(metric('a', 'henge_forwarded_total'), POLL_TIMEOUT).toBeGreaterThan(KEYS.length);
+    await expect.poll(metric('b', 'henge_forwarder_connections'), POLL_TIMEOUT).toBe(1);
     expect(await metric('a', 'henge_forwarder_connections')()).toBe(0);
   });
 
@@ -151,8 +153,8 @@ test('a write is in doubt if its leader is killed, and forwarding resumes when t
   expect(await named.set(key, 'value', 'one', DEADLINE_MS)).toBe('NOT_READY');
   using late = await NodeDoor.open(entry.address);
   expect(await late.ask(Opcode.FORWARD, 'b')).toMatch(/^NOT_READY cannot forward to b/);
-  await expect.poll(() => entry.metric('henge_forwarded_in_doubt_total'), PATIENCE).toBe(2);
+  await expect.poll(() => entry.metric('henge_forwarded_in_doubt_total'), POLL_TIMEOUT).toBe(2);
 
   await cluster.startNode('b');
-  await expect.poll(() => named.set(key, 'value', 'one', DEADLINE_MS), PATIENCE).toBe('OK');
+  await expect.poll(() => named.set(key, 'value', 'one', DEADLINE_MS), POLL_TIMEOUT).toBe('OK');
 });

@@ -8,7 +8,7 @@ import { TestCluster } from '../support/cluster.js';
 
 const TIMEOUT_MS = 120_000;
 /** How long a failover takes is tested with a fake clock, in test/unit/cluster/control.test.ts. */
-const PATIENCE_MS = 60_000;
+const WAIT_TIMEOUT_MS = 60_000;
 
 interface Readiness {
   readonly ready: boolean;
@@ -39,7 +39,7 @@ test('a node whose only worker hangs reports it, loses its slots to others, and 
   await cluster.topology(coordinator, ({ away }) => String(away) === 'b', from);
   expect(await cluster.node(coordinator).event('failover', from)).toMatchObject({ level: 'warn', member: 'b' });
   // The new leaders take over when b's lease has ended, in about a second.
-  await using client = await Henge.connect({ seeds: cluster.seeds, deadlineMs: PATIENCE_MS });
+  await using client = await Henge.connect({ seeds: cluster.seeds, deadlineMs: WAIT_TIMEOUT_MS });
   for (let at = 0; at < 100; at++) await client.set(`key-${at}`, at, { ack: 'quorum' });
 
   expect(await node.event('worker-hung')).toMatchObject({ workerPid: hung, level: 'error' });
@@ -91,7 +91,7 @@ test('a node that others cannot reach does not join: henge status names it, and 
   await cluster.startNode('c');
   const told = async () => (await commandFor(cluster.node('a').address)('status')).stdout;
   const why = 'cannot reach c at 127.0.0.1:1: connection refused';
-  await expect.poll(told, { timeout: PATIENCE_MS }).toContain(why);
+  await expect.poll(told, { timeout: WAIT_TIMEOUT_MS }).toContain(why);
 
   await using client = await Henge.connect({ seeds: [cluster.node('a').address] });
   await client.setMany([...'xyz'].map((key) => [key, 1] as const));

@@ -7,10 +7,10 @@ import { type ConnectOptions, Henge } from '../../src/index.js';
 import { type Build, describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
 
 const KEYS = Array.from({ length: 60 }, (_, index) => `k${index}`);
-const PATIENT = { deadlineMs: 10_000 };
+const LONG_TIMEOUT = { deadlineMs: 10_000 };
 const SOON = { timeout: 30_000, interval: 50 };
 /** Longer than a client waits before it gives up a silent cluster. */
-const PATIENCE_MS = 4_000;
+const TIMEOUT_MS = 4_000;
 
 const all = (value: unknown): unknown[] => KEYS.map(() => value);
 const fill = (client: Henge, value: string): Promise<unknown> =>
@@ -47,12 +47,12 @@ describeBuilds([TODAY, ...RELEASES], 'nodes of', (build) => {
     await other.startNode('b', { address });
     await using tester = await observed(other.seeds);
     await vi.waitFor(() => fill(tester.client, 'other'), SOON);
-    await sleep(PATIENCE_MS);
+    await sleep(TIMEOUT_MS);
 
-    expect(await app.client.getMany(KEYS, PATIENT)).toEqual(all('own'));
+    expect(await app.client.getMany(KEYS, LONG_TIMEOUT)).toEqual(all('own'));
     await app.client.setMany(
       KEYS.map((key) => [key, 'own again']),
-      PATIENT,
+      LONG_TIMEOUT,
     );
     expect(await tester.client.getMany(KEYS)).toEqual(all('other'));
     await expect(app.client.stats('b')).rejects.toThrow(`${address} is node 'b' of another cluster`);
@@ -115,7 +115,7 @@ test('another cluster is not adopted at an address that is no seed', async () =>
   await using app = await observed([own.node('a').address]);
   await own.kill();
   await using _ = await startCluster(TODAY, 'b', [own.node('b').address]);
-  await sleep(PATIENCE_MS);
+  await sleep(TIMEOUT_MS);
 
   expect(await app.client.health({ deadlineMs: 200 })).toMatchObject({ ok: false });
   expect(app.replaced).not.toHaveBeenCalled();

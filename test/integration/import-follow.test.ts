@@ -9,7 +9,7 @@ import { RedisCluster } from '../../bench/targets/redis-cluster.js';
 import { ImportStage, SEED, sourceProgram } from '../support/import.js';
 
 const [program, valkey] = [sourceProgram('redis'), sourceProgram('valkey')];
-const PATIENT = { timeout: 60_000, interval: 20 };
+const LONG_TIMEOUT = { timeout: 60_000, interval: 20 };
 const KEYS = 5_000;
 
 describe.skipIf(program === undefined)('henge import --follow', { timeout: 180_000 }, () => {
@@ -31,7 +31,7 @@ describe.skipIf(program === undefined)('henge import --follow', { timeout: 180_0
       await redis.client('KILL', 'TYPE', 'PUBSUB');
       await running.says('Connecting again');
       const commands = churn.commands;
-      await expect.poll(() => churn.commands, PATIENT).toBeGreaterThan(commands + KEYS);
+      await expect.poll(() => churn.commands, LONG_TIMEOUT).toBeGreaterThan(commands + KEYS);
       await churn.stop();
       expect(await running.stop()).toMatchObject({ status: 0, result: { reconnects: 1, conflicts: { count: 0 } } });
       expect(await differences([redis], stage.henge)).toEqual([]);
@@ -45,7 +45,7 @@ describe.skipIf(program === undefined)('henge import --follow', { timeout: 180_0
     const keys = Array.from({ length: KEYS }, (_, at) => `key:${at}`);
     await redis.mset(keys.flatMap((key) => [key, 'old']));
     const running = stage.start([stage.url, '--follow']);
-    await expect.poll(() => redis.client('LIST'), PATIENT).toContain('henge-import');
+    await expect.poll(() => redis.client('LIST'), LONG_TIMEOUT).toContain('henge-import');
     for (let first = 0; first < KEYS; first += 100) {
       const part = keys.slice(first, first + 100);
       await Promise.all(part.map((key, at) => (at % 2 ? henge.del(key) : henge.set(key, 'app'))));
@@ -53,7 +53,7 @@ describe.skipIf(program === undefined)('henge import --follow', { timeout: 180_0
     await running.follows();
     await redis.mset(keys.flatMap((key) => [key, 'new']));
     await redis.set('late', 'x');
-    await expect.poll(() => henge.get('late'), PATIENT).toBe('x');
+    await expect.poll(() => henge.get('late'), LONG_TIMEOUT).toBe('x');
     await redis.flushall();
     expect(await running.stop()).toMatchObject({ status: 0, result: { conflicts: { count: KEYS } } });
     expect(await henge.mget(...keys, 'late')).toEqual([...keys.map((_, at) => (at % 2 ? null : 'app')), null]);
@@ -67,12 +67,12 @@ describe.skipIf(program === undefined)('henge import --follow', { timeout: 180_0
     const running = await stage.follow();
     await redis.setrange('grown', 2 ** 20, 'x');
     await redis.call('hexpire', 'tokens', 100, 'fields', 1, 'a');
-    await expect.poll(() => henge.exists('grown', 'tokens'), PATIENT).toBe(0);
+    await expect.poll(() => henge.exists('grown', 'tokens'), LONG_TIMEOUT).toBe(0);
     await redis.del('grown', 'tokens');
     const allDifferences = async () => (await Promise.all(pairs.map(([from, to]) => differences([from], to)))).flat();
     for (const change of [() => redis.move('moved', 1), () => redis.swapdb(0, 2), () => pairs[1]?.[0].flushdb()]) {
       await change();
-      await expect.poll(allDifferences, PATIENT).toEqual([]);
+      await expect.poll(allDifferences, LONG_TIMEOUT).toEqual([]);
     }
     expect(await running.stop('SIGTERM')).toMatchObject({ status: 0, result: { copied: { count: 1 } } });
   });
@@ -83,7 +83,7 @@ describe.skipIf(program === undefined)('henge import --follow', { timeout: 180_0
     const running = await stage.follow(proxy.url, '--source-timeout=2s', '--retry-for=3s');
     proxy.forget();
     await stage.redis.multi().del('a').set('b', 'new').exec();
-    await expect.poll(() => stage.henge.mget('a', 'b'), PATIENT).toEqual([null, 'new']);
+    await expect.poll(() => stage.henge.mget('a', 'b'), LONG_TIMEOUT).toEqual([null, 'new']);
     proxy[Symbol.dispose]();
     const { status, stderr, result } = await running.ended;
     expect([status, result.isComplete]).toEqual([1, false]);
@@ -113,10 +113,10 @@ describe.skipIf(program === undefined)('henge import --follow', { timeout: 180_0
       `${stage.port}`,
     );
     const replica = connectTo(stage.ofTest, port);
-    await expect.poll(() => replica.info('replication'), PATIENT).toContain('master_link_status:up');
+    await expect.poll(() => replica.info('replication'), LONG_TIMEOUT).toContain('master_link_status:up');
     const running = await stage.follow(`redis://127.0.0.1:${port}`, '--retry-for=100ms');
     await stage.redis.multi().del('a').set('b', 'new').exec();
-    await expect.poll(() => stage.henge.mget('a', 'b'), PATIENT).toEqual([null, 'new']);
+    await expect.poll(() => stage.henge.mget('a', 'b'), LONG_TIMEOUT).toEqual([null, 'new']);
     const unreachable = await stage.proxy(stage.port);
     unreachable.cut();
     await replica.replicaof('127.0.0.1', unreachable.url.split(':')[2] ?? '');
@@ -141,10 +141,10 @@ describe.skipIf(program === undefined)('henge import --follow', { timeout: 180_0
       const roles = await Promise.all(living.map((node) => node.role()));
       return living.filter((_, at) => roles[at]?.[0] === 'master');
     };
-    await expect.poll(async () => (await masters()).length, PATIENT).toBe(4);
+    await expect.poll(async () => (await masters()).length, LONG_TIMEOUT).toBe(4);
     await churn.stop();
     const differing = async () => differences(await masters(), stage.henge);
-    await expect.poll(differing, { ...PATIENT, interval: 1_000 }).toEqual([]);
+    await expect.poll(differing, { ...LONG_TIMEOUT, interval: 1_000 }).toEqual([]);
     expect(await running.stop()).toMatchObject({ status: 0, result: { conflicts: { count: 0 } } });
   });
 

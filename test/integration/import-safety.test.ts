@@ -13,7 +13,7 @@ import { TestDaemon } from '../support/daemon.js';
 import { ImportStage, sourceProgram } from '../support/import.js';
 
 const program = sourceProgram('redis');
-const PATIENT = { timeout: 60_000, interval: 10 };
+const LONG_TIMEOUT = { timeout: 60_000, interval: 10 };
 const range = (length: number): number[] => Array.from({ length }, (_, at) => at);
 
 describe.skipIf(program === undefined)('henge import', { timeout: 120_000 }, () => {
@@ -116,7 +116,7 @@ describe.skipIf(program === undefined)('henge import', { timeout: 120_000 }, () 
     await using cache = await client();
     await fill(stage.redis, 300);
     const running = stage.start([stage.url, '--rate=300']);
-    await expect.poll(() => stage.henge.dbsize(), PATIENT).toBeGreaterThan(20);
+    await expect.poll(() => stage.henge.dbsize(), LONG_TIMEOUT).toBeGreaterThan(20);
     await cache.namespace('key').clear();
     await running.ended;
     expect((await stage.run()).result.conflicts.count).toBe(300);
@@ -163,7 +163,7 @@ describe.skipIf(program === undefined)('henge import', { timeout: 120_000 }, () 
     await redis.call('acl', 'setuser', 'reader', 'on', '>word', '~*', '+@all', right);
     await fill(redis, 2_000);
     const running = stage.start([`redis://reader:word@${address}`, '--rate=2000']);
-    await expect.poll(() => stage.henge.dbsize(), PATIENT).toBeGreaterThan(800);
+    await expect.poll(() => stage.henge.dbsize(), LONG_TIMEOUT).toBeGreaterThan(800);
     await redis.client('KILL', 'USER', 'reader');
     expect(await running.ended).toMatchObject({ status: 0, result: { passes: 1 } });
     expect(Number(/getrange:calls=(\d+)/.exec(await redis.info('commandstats'))?.[1])).toBeLessThan(2_500);
@@ -173,7 +173,7 @@ describe.skipIf(program === undefined)('henge import', { timeout: 120_000 }, () 
   test("a Redis Cluster's preferred endpoint type is used", async () => {
     const { redis, address } = await ownSource('--cluster-enabled', 'yes', '--cluster-port', String(await freePort()));
     await redis.call('cluster', 'addslotsrange', 0, 16_383);
-    await expect.poll(() => redis.call('cluster', 'info'), PATIENT).toContain('cluster_state:ok');
+    await expect.poll(() => redis.call('cluster', 'info'), LONG_TIMEOUT).toContain('cluster_state:ok');
     await redis.call('config', 'set', 'cluster-announce-hostname', 'localhost', 'cluster-announce-ip', '127.0.0.1');
     await redis.set('a', 'b');
     // The refusal names the address that the import has chosen.
@@ -199,7 +199,7 @@ describe.skipIf(program === undefined)('henge import', { timeout: 120_000 }, () 
     const sentinel = spawn(program?.server ?? '', [path, '--sentinel'], { stdio: 'ignore' });
     stage.ofTest.defer(() => void sentinel.kill('SIGKILL'));
     const stderr = async () => (await stage.start([`127.0.0.1:${port}`]).ended).stderr;
-    await expect.poll(stderr, PATIENT).toMatch(new RegExp(`is a sentinel.*main is at 127.0.0.1:${stage.port}`));
+    await expect.poll(stderr, LONG_TIMEOUT).toMatch(new RegExp(`is a sentinel.*main is at 127.0.0.1:${stage.port}`));
   });
 
   test('a deleted key stays deleted when Henge has forgotten its tombstone', async () => {

@@ -15,7 +15,7 @@ import { blocksOf, environmentIn, OWN } from '../support/printed-commands.js';
 import { maySystemd, TestSystemd } from '../support/systemd.js';
 
 const SLOW = { timeout: 300_000, tags: ['slow'] };
-const PATIENCE = { timeout: 90_000, interval: 1_000 };
+const POLL_TIMEOUT = { timeout: 90_000, interval: 1_000 };
 const mayRun = mayPartition && isEtcdInstalled;
 const hasEtcdctl = spawnSync('etcdctl', ['version']).status === 0;
 if (!hasEtcdctl) console.warn('skipped: henge init under systemd, because etcdctl is not installed (etcd-client)');
@@ -55,7 +55,7 @@ class Operator {
   }
 
   async eventually(line: string): Promise<void> {
-    await expect.poll(() => this.run(line), PATIENCE).toEqual({ status: 0, text: expect.any(String) });
+    await expect.poll(() => this.run(line), POLL_TIMEOUT).toEqual({ status: 0, text: expect.any(String) });
   }
 
   async awaitMembers(names: string): Promise<void> {
@@ -65,7 +65,7 @@ class Operator {
       const { nodes } = JSON.parse(text) as { nodes: { name: string; state: string }[] };
       return nodes.map(({ name, state }) => `${name} ${state}`);
     };
-    await expect.poll(members, PATIENCE).toEqual([...names].map((name) => `${name} in`));
+    await expect.poll(members, POLL_TIMEOUT).toEqual([...names].map((name) => `${name} in`));
   }
 }
 
@@ -220,7 +220,7 @@ test.skipIf(!mayRun || !maySystemd)('one node grows to three machines, and keeps
   const settings = 'name: a\nmemory: 64mb\narena: /var/lib/henge/arena\n';
   first.run('useradd --system henge; mkdir /etc/henge; cat >/etc/henge/henge.yaml', Buffer.from(settings));
   first.run('cp /opt/henge/deploy/henge.service /etc/systemd/system; systemctl daemon-reload; systemctl start henge');
-  await expect.poll(() => first.run(`${WRITE_KEYS}; echo $?`), PATIENCE).toMatch(/\n0$/);
+  await expect.poll(() => first.run(`${WRITE_KEYS}; echo $?`), POLL_TIMEOUT).toMatch(/\n0$/);
 
   // Only the operator's machine has an ssh, so it gets a copy of the folder, and runs the lines that need one.
   const operator = new Operator(machines, OWN);

@@ -20,8 +20,8 @@ import { seededRandom } from '../support/seeded-random.js';
 type KindName = keyof typeof KINDS;
 
 const SEED = Number(process.env.HENGE_SEED ?? 1);
-const PATIENT = { connectDeadlineMs: 30_000, deadlineMs: 30_000, suspectAfterMs: 30_000 };
-const WRITER = { ...PATIENT, largeValues: true, compression: 'deflate' } as const;
+const LONG_TIMEOUT = { connectDeadlineMs: 30_000, deadlineMs: 30_000, suspectAfterMs: 30_000 };
+const WRITER = { ...LONG_TIMEOUT, largeValues: true, compression: 'deflate' } as const;
 const ALL_KINDS = Object.keys(KINDS) as KindName[];
 /** Items that nodes have, and that are no values. */
 const REMAINS: KindName[] = ['invalidated', 'stale by its tag', 'large, without a chunk', 'loaded, stale'];
@@ -43,7 +43,7 @@ beforeAll(async () => {
   return () => dev[Symbol.asyncDispose]();
 });
 
-const connect = (options?: ConnectOptions) => Henge.connect({ ...PATIENT, ...options, seeds: cluster.seeds });
+const connect = (options?: ConnectOptions) => Henge.connect({ ...LONG_TIMEOUT, ...options, seeds: cluster.seeds });
 
 function subjectOf(client: Henge, other = client, namespace?: string): Subject {
   const key = `key${++keys}.`;
@@ -92,7 +92,7 @@ const SETUPS: [name: string, tier: object, namespace: string | undefined, open: 
     'the development node',
     SLOW,
     'shop',
-    () => [WRITER, PATIENT].map((options) => Henge.connect({ ...options, seeds: dev.address })),
+    () => [WRITER, LONG_TIMEOUT].map((options) => Henge.connect({ ...options, seeds: dev.address })),
   ],
   ['the fake', SLOW, undefined, () => [fake()]],
 ];

@@ -15,8 +15,8 @@ const fake = fakeHenge({ largeValues: true });
 
 beforeAll(async () => {
   daemon = await TestDaemon.start(folder.path);
-  const patience = { connectDeadlineMs: 30_000, deadlineMs: 30_000 };
-  real = await Henge.connect({ seeds: daemon.address, largeValues: true, ...patience });
+  const timeouts = { connectDeadlineMs: 30_000, deadlineMs: 30_000 };
+  real = await Henge.connect({ seeds: daemon.address, largeValues: true, ...timeouts });
 });
 
 afterAll(async () => {

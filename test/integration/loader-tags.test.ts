@@ -8,7 +8,7 @@ import { TestDaemon } from '../support/daemon.js';
 
 type Context = Parameters<Loader<unknown>>[0];
 
-const PATIENT = { connectDeadlineMs: 30_000, deadlineMs: 30_000 };
+const LONG_TIMEOUT = { connectDeadlineMs: 30_000, deadlineMs: 30_000 };
 const DISGUISES: Readonly<Record<string, <T>(load: Loader<T>) => Loader<T>>> = {
   plain: (load) => load,
   bound: (load) => load.bind(undefined),
@@ -28,7 +28,7 @@ let spaces = 0;
 
 beforeAll(async () => {
   daemon = await TestDaemon.start(folder.path);
-  remote = await Henge.connect({ ...PATIENT, seeds: daemon.address });
+  remote = await Henge.connect({ ...LONG_TIMEOUT, seeds: daemon.address });
 });
 
 afterAll(async () => {
@@ -57,7 +57,7 @@ describe.each(['a real node', 'a near cache', 'the fake'])('with %s', (kind) => 
   let scope: string;
 
   beforeEach(async () => {
-    const options = { ...PATIENT, seeds: daemon.address, near: kind === 'a near cache', largeValues: true };
+    const options = { ...LONG_TIMEOUT, seeds: daemon.address, near: kind === 'a near cache', largeValues: true };
     client = kind === 'the fake' ? fakeHenge({ largeValues: true }) : await Henge.connect(options);
     second = kind === 'the fake' ? client : remote;
     scope = `space${++spaces}`;

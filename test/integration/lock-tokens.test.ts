@@ -6,7 +6,7 @@ import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { TestDaemon } from '../support/daemon.js';
 
-const PATIENT = { timeout: 30_000, interval: 100 };
+const LONG_TIMEOUT = { timeout: 30_000, interval: 100 };
 
 test('tokens grow when a node is replaced without its registry, and the app is warned if they fall', {
   timeout: 90_000,
@@ -22,7 +22,7 @@ test('tokens grow when a node is replaced without its registry, and the app is w
   const tokenAfter = async (start: () => Promise<TestDaemon>): Promise<string> => {
     await node[Symbol.asyncDispose]();
     node = await start();
-    return vi.waitFor(() => client.withLock('job', ({ token }) => token), PATIENT);
+    return vi.waitFor(() => client.withLock('job', ({ token }) => token), LONG_TIMEOUT);
   };
 
   // A restart raises the epoch.
@@ -52,7 +52,7 @@ test('a cluster ignores a member that comes back with a registry of its own', { 
   for (const name of 'bc') cluster.node(name).signalAll('SIGCONT');
 
   const states = async () => (await client.topology()).members.map(({ state }) => state);
-  await expect.poll(states, PATIENT).toEqual(['away', 'in', 'in']);
+  await expect.poll(states, LONG_TIMEOUT).toEqual(['away', 'in', 'in']);
   expect((await client.topology()).epoch).toBeLessThan(100);
   expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual(keys);
 });

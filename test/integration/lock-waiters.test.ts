@@ -10,7 +10,7 @@ import { userWith, writeUsers } from '../../src/daemon/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { type Build, LATER_RELEASES, TODAY } from '../support/releases/builds.js';
 
-const PATIENT = { timeout: 20_000, interval: 20 };
+const LONG_TIMEOUT = { timeout: 20_000, interval: 20 };
 const HOUR_MS = 3_600_000;
 const password = 'a password that is long enough';
 
@@ -37,7 +37,7 @@ async function connect(build: Build = TODAY, options: ConnectOptions = {}): Prom
 let names = 0;
 const newNames = (count: number): string[] => Array.from({ length: count }, () => `app:${names++}`);
 const hasWaiters = (client: Henge, name: string, waiting: number): Promise<void> =>
-  expect.poll(() => client.lockHolder(name), PATIENT).toMatchObject({ waiting });
+  expect.poll(() => client.lockHolder(name), LONG_TIMEOUT).toMatchObject({ waiting });
 
 /** From now on only an event or an expiry makes a waiter look. */
 function sleepForEver(): void {
@@ -77,7 +77,7 @@ test('waiting for 3,000 locks takes less than a request a second for each', { ti
     await sleep(1_000);
     return issue.mock.calls.length;
   };
-  await expect.poll(requestsInSecond, PATIENT).toBeLessThan(all.length);
+  await expect.poll(requestsInSecond, LONG_TIMEOUT).toBeLessThan(all.length);
   await Promise.all([...locks.map((lock) => lock.release()), ...waits]);
 });
 

@@ -17,7 +17,7 @@ import { slotOf } from '../../src/ring/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { TestDaemon } from '../support/daemon.js';
 
-const PATIENT = { timeout: 20_000 };
+const LONG_TIMEOUT = { timeout: 20_000 };
 
 async function connect(seeds: string | readonly string[], options: ConnectOptions = {}): Promise<Henge> {
   const client = await Henge.connect({ seeds, deadlineMs: 10_000, connectDeadlineMs: 20_000, ...options });
@@ -26,7 +26,7 @@ async function connect(seeds: string | readonly string[], options: ConnectOption
 }
 
 const hasWaiters = (client: Henge, name: string, waiting: number): Promise<void> =>
-  expect.poll(() => client.lockHolder(name), { ...PATIENT, interval: 5 }).toMatchObject({ waiting });
+  expect.poll(() => client.lockHolder(name), { ...LONG_TIMEOUT, interval: 5 }).toMatchObject({ waiting });
 
 describe('on a single default node', () => {
   let node: TestDaemon;
@@ -275,6 +275,6 @@ test('a lock outlasts the death of its leader, and is lost with its quorum', { t
   expect(second.token > first.token).toBe(true);
 
   cluster.node(leader === 'a' ? 'b' : 'a').killAll();
-  await expect.poll(() => second.signal.reason, PATIENT).toMatchObject({ code: 'LOCK_LOST' });
+  await expect.poll(() => second.signal.reason, LONG_TIMEOUT).toMatchObject({ code: 'LOCK_LOST' });
   await expect(holder.lock('job', { wait: '1s' })).rejects.toMatchObject({ retryable: true });
 });

@@ -17,7 +17,7 @@ import { Henge, type Keyspace } from '../../src/index.js';
 import { JOURNAL_KEY } from '../../src/next-journal/journal.js';
 import { now } from '../../src/next-journal/ledger.js';
 import { TestDaemon } from '../support/daemon.js';
-import { PATIENCE } from '../support/next.js';
+import { POLL_TIMEOUT } from '../support/next.js';
 import { TestRegion } from '../support/regions.js';
 
 const PAGE = { kind: 'APP_PAGE' };
@@ -132,7 +132,7 @@ describe('the handlers of henge/next', () => {
       await a.store.invalidate(['one'], 3_600_000);
       await a.store.invalidate(['two'], 1);
       expect(await b.show('one')).toBe('stale built');
-      await vi.waitFor(async () => expect(await b.show('two')).toBeUndefined(), PATIENCE);
+      await vi.waitFor(async () => expect(await b.show('two')).toBeUndefined(), POLL_TIMEOUT);
     });
 
     it('serve it after concurrent invalidations of other tags, and after more than the journal holds', async () => {
@@ -184,7 +184,7 @@ describe('the handlers of henge/next', () => {
       await a.store.invalidate(['one'], 0);
       a.store.keepHistoryIn(path);
       await a.disconnect();
-      await vi.waitFor(() => expect(existsSync(path)).toBe(true), PATIENCE);
+      await vi.waitFor(() => expect(existsSync(path)).toBe(true), POLL_TIMEOUT);
       await keys.clear();
       return path;
     }
@@ -196,7 +196,7 @@ describe('the handlers of henge/next', () => {
       const restarted = instance();
       restarted.store.keepHistoryIn(path);
       expect([await restarted.show('one'), await restarted.show('two')]).toEqual([undefined, 'built']);
-      await vi.waitFor(async () => expect(await other.show('one')).toBeUndefined(), PATIENCE);
+      await vi.waitFor(async () => expect(await other.show('one')).toBeUndefined(), POLL_TIMEOUT);
     });
 
     it('learn of them from their folder in an outage too', async () => {

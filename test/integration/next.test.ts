@@ -12,7 +12,7 @@ import { emptyShellOf } from '../../src/adapters/next/shells.js';
 import { Henge, type Keyspace } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { TestDaemon } from '../support/daemon.js';
-import { App, Instance, largeText, Origin, PATIENCE } from '../support/next.js';
+import { App, Instance, largeText, Origin, POLL_TIMEOUT } from '../support/next.js';
 import { itCountsLikeNext } from '../support/next-counts.js';
 import { describeRollingDeployment } from '../support/next-deployment.js';
 import { itAgreesWithNext } from '../support/next-parity.js';
@@ -65,7 +65,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
       expect(new Set(loads).size, `${path}: ${loads}\n${instances.map(({ notices }) => notices)}`).toBe(1);
       expect(loads[0]).toBeGreaterThan(after);
       return Number(loads[0]);
-    }, PATIENCE);
+    }, POLL_TIMEOUT);
 
   /** Route handlers answer before their invalidation is done, but the next read of that instance waits for it. */
   const invalidate = async (instance: Instance, what: Parameters<Instance['invalidate']>[0]) => {
@@ -142,7 +142,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     const { name, path } = fresh(kind);
     const release = origin.hold(name);
     const loading = b.load(path);
-    await vi.waitFor(() => expect(origin.loads(name)).toBe(1), PATIENCE);
+    await vi.waitFor(() => expect(origin.loads(name)).toBe(1), POLL_TIMEOUT);
     await invalidate(a, { tag: name });
     release();
     await loading;
@@ -153,7 +153,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     const { name, path } = fresh('/isr');
     const release = origin.hold(name);
     const first = b.load(path);
-    await vi.waitFor(() => expect(origin.loads(name)).toBe(1), PATIENCE);
+    await vi.waitFor(() => expect(origin.loads(name)).toBe(1), POLL_TIMEOUT);
     await invalidate(a, { tag: name });
     const second = b.load(`${path}_twin`);
     // A whole render of another page gives the twin time to join.
@@ -201,7 +201,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     const before = await leases();
     for (const instance of [a, b]) expect(await instance.text(path)).toContain('<p>loading</p>');
     // A lease that was left behind lasts longer than this wait.
-    await vi.waitFor(async () => expect(before).toEqual(expect.arrayContaining(await leases())), PATIENCE);
+    await vi.waitFor(async () => expect(before).toEqual(expect.arrayContaining(await leases())), POLL_TIMEOUT);
     await a.text(`/_next/data/${readFileSync(join(app.folder, '.next/BUILD_ID'), 'utf8')}${path}.json`);
     await cached(path);
   });
@@ -238,11 +238,11 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
       const { name, path } = fresh(kind);
       const release = origin.hold(name);
       const loads = Promise.all([a, b, a, b, a, b].map((instance) => instance.load(path)));
-      await vi.waitFor(() => expect(origin.loads(name)).toBeGreaterThan(0), PATIENCE);
+      await vi.waitFor(() => expect(origin.loads(name)).toBeGreaterThan(0), POLL_TIMEOUT);
       await Promise.all([a, b].map((instance) => instance.text('/isr/built')));
       release();
       expect(await loads).toEqual([1, 1, 1, 1, 1, 1]);
-    }, PATIENCE);
+    }, POLL_TIMEOUT);
   });
 
   it('goes on when the instance that loads never stores', async () => {
@@ -259,7 +259,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
       const before = new Set(await keysOf(leases));
       const release = origin.hold(name + (SUFFIXES[kind] ?? ''));
       const response = fetch(a.url + path).then((reply) => reply.text());
-      await vi.waitFor(() => expect(origin.loads(name + (SUFFIXES[kind] ?? ''))).toBe(1), PATIENCE);
+      await vi.waitFor(() => expect(origin.loads(name + (SUFFIXES[kind] ?? ''))).toBe(1), POLL_TIMEOUT);
       const taken = (await keysOf(leases)).filter((key) => !before.has(key));
       const versions = () => Promise.all(taken.map(async (key) => (await leases.getEntry(key))?.version));
       const held = await versions();
@@ -267,7 +267,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
       await response;
       expect(taken).not.toEqual([]);
       await vi.waitFor(async () => expect((await versions()).filter((one) => held.includes(one))).toEqual([]), 5_000);
-    }, PATIENCE);
+    }, POLL_TIMEOUT);
   });
 
   it('keeps a stale page while its origin is down', async () => {
@@ -356,10 +356,10 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
         const other = await colorAt(b);
         expect(await colorAt(a)).toBe(other);
         return other;
-      }, PATIENCE);
+      }, POLL_TIMEOUT);
     const before = await agreed();
     await page.getByRole('button', { name: "updateTag('primary')" }).click();
-    await vi.waitFor(async () => expect(await color()).not.toBe(before), PATIENCE);
+    await vi.waitFor(async () => expect(await color()).not.toBe(before), POLL_TIMEOUT);
     expect(await colorAt(b)).not.toBe(before);
     await agreed();
     expect(errors).toEqual([]);
@@ -412,7 +412,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
       for (const kind of KINDS) await a.text(fresh(kind).path);
       await invalidate(a, { tag: name });
       expect(await a.load(path)).toBeGreaterThan(first);
-      await vi.waitFor(() => expect(a.notices.join()).toContain('invalidations wait'), PATIENCE);
+      await vi.waitFor(() => expect(a.notices.join()).toContain('invalidations wait'), POLL_TIMEOUT);
     } finally {
       signal('SIGCONT');
     }

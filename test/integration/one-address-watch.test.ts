@@ -10,7 +10,7 @@ import { MixedCluster } from '../support/releases/mixed-cluster.js';
 
 const KEYS = Array.from({ length: 60 }, (_, index) => `key:${index}`);
 const SOON = { timeout: 30_000, interval: 20 };
-const PATIENT = { deadlineMs: 15_000, suspectAfterMs: 1_000 };
+const LONG_TIMEOUT = { deadlineMs: 15_000, suspectAfterMs: 1_000 };
 const LONG = { timeout: 120_000 };
 /**
  * A near cache serves a value for at most this long after its key has changed (docs/client/channels.md#the-near-cache).
@@ -23,7 +23,7 @@ let writer: Henge;
 beforeAll(async () => {
   cluster = await TestCluster.start('abc', '--rf=2', '--workers=2', '--memory=32mb');
   await cluster.isInSync();
-  writer = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
+  writer = await Henge.connect({ seeds: cluster.seeds, ...LONG_TIMEOUT });
 }, LONG.timeout);
 
 afterAll(async () => {
@@ -32,7 +32,7 @@ afterAll(async () => {
 });
 
 const behind = (seeds = cluster.node('a').address): Henge =>
-  new Henge({ seeds, forward: 'always', near: true, ...PATIENT });
+  new Henge({ seeds, forward: 'always', near: true, ...LONG_TIMEOUT });
 
 const writeAll = (value: unknown) => writer.setMany(KEYS.map((key) => [key, value]));
 
@@ -67,7 +67,7 @@ async function expectEvents(client: Henge, told: string[], value: string): Promi
 
 test('events of all nodes reach the clients that watch their keys, and their near caches', LONG, async () => {
   await using one = behind();
-  await using other = new Henge({ seeds: cluster.node('a').address, forward: 'always', ...PATIENT });
+  await using other = new Henge({ seeds: cluster.node('a').address, forward: 'always', ...LONG_TIMEOUT });
   const [all, some] = [await follow(one, 'key:'), await follow(other, 'key:1')];
   await writeAll(1);
   await vi.waitFor(() => expect(all.slice(1).sort()).toEqual([...KEYS].sort()), SOON);
@@ -102,7 +102,7 @@ async function expectNarrowGap(connect: () => Promise<Henge>): Promise<void> {
 }
 
 test('a clear is a gap only for the clients that watch its keys', LONG, () =>
-  expectNarrowGap(() => Henge.connect({ seeds: cluster.node('a').address, forward: 'always', ...PATIENT })),
+  expectNarrowGap(() => Henge.connect({ seeds: cluster.node('a').address, forward: 'always', ...LONG_TIMEOUT })),
 );
 
 test('the near cache stops serving while a target is frozen, although the entry answers', LONG, async () => {

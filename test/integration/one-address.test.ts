@@ -16,11 +16,11 @@ import { clientOutside } from '../support/outside.js';
 
 const KEYS = Array.from({ length: 60 }, (_, index) => `k${index}`);
 const SOON = { timeout: 30_000, interval: 50 };
-const PATIENT = { deadlineMs: 10_000, suspectAfterMs: 1_000 };
+const LONG_TIMEOUT = { deadlineMs: 10_000, suspectAfterMs: 1_000 };
 
 /** A client whose connections to anything but its seed end up at `instead`. */
 const behind = (seed: string, instead: string, options: ConnectOptions): Henge =>
-  clientOutside((address) => (address === seed ? seed : instead), { seeds: seed, ...PATIENT, ...options });
+  clientOutside((address) => (address === seed ? seed : instead), { seeds: seed, ...LONG_TIMEOUT, ...options });
 
 async function keysOf(client: Henge): Promise<unknown[]> {
   const keys: unknown[] = [];
@@ -43,7 +43,7 @@ describe('with TLS and users', () => {
     app = { user: 'app', password: 'secret', tls: { ca: readFileSync(authority.file) } };
     const words = [...authority.wordsFor(authority.issue('node')), `--users=${folder.path}/users.json`];
     cluster = await TestCluster.start('abc', ...words, '--rf=2', '--memory=64mb');
-    await using inside = await Henge.connect({ seeds: cluster.seeds, ...app, ...PATIENT });
+    await using inside = await Henge.connect({ seeds: cluster.seeds, ...app, ...LONG_TIMEOUT });
     await inside.setMany(
       KEYS.map((key) => [key, 0]),
       { ack: 'all' },
@@ -111,7 +111,7 @@ describe('with TLS and users', () => {
     const reads = await Promise.all(KEYS.map((key) => codeOf(narrow.get(key))));
     expect(reads).toEqual(KEYS.map((key) => (key.startsWith('k1') ? 'served' : 'REFUSED')));
     expect(new Set(await Promise.all(KEYS.map((key) => codeOf(narrow.set(key, 1)))))).toEqual(new Set(['REFUSED']));
-    await using writer = await Henge.connect({ seeds: cluster.seeds, ...app, ...PATIENT });
+    await using writer = await Henge.connect({ seeds: cluster.seeds, ...app, ...LONG_TIMEOUT });
     const events = narrow.watch('k1')[Symbol.asyncIterator]();
     expect((await events.next()).value).toMatchObject({ kind: 'gap' });
     await writer.setMany(KEYS.map((key) => [key, 2]));

@@ -6,7 +6,7 @@ import { type ConnectOptions, Henge } from '../../src/index.js';
 import { TestDaemon } from '../support/daemon.js';
 
 const folder = scratch();
-const PATIENT = { timeout: 10_000, interval: 10 };
+const LONG_TIMEOUT = { timeout: 10_000, interval: 10 };
 const tags = ['a', 'b'];
 let daemon: TestDaemon;
 let cache: Henge;
@@ -58,7 +58,7 @@ it('a stale value is a hit only for callers that take it', async () => {
   const options = { ttl: 1, staleIfError: '1h', tags } as const;
   const nothing = () => undefined;
   await cache.getOrSet('stale', () => 1, options);
-  await expect.poll(() => cache.get('stale'), PATIENT).toBeUndefined();
+  await expect.poll(() => cache.get('stale'), LONG_TIMEOUT).toBeUndefined();
   expect(await counted(() => times(40, () => cache.get('stale')))).toEqual([0, 40]);
   expect(await counted(() => times(40, () => cache.getEntry('stale', { stale: true })))).toEqual([40, 0]);
   expect(await counted(() => cache.getOrSet('stale', nothing, options))).toEqual([0, 1]);
@@ -93,7 +93,7 @@ it('locks, scans and reads without a value count as neither', async () => {
 it('an invalidated value of the near cache is a miss', async () => {
   await cache.set('near', 1, { tags });
   await using near = await connect({ near: true });
-  await vi.waitFor(async () => expect(await counted(() => near.get('near'), near)).toEqual([0, 0]), PATIENT);
+  await vi.waitFor(async () => expect(await counted(() => near.get('near'), near)).toEqual([0, 0]), LONG_TIMEOUT);
   await near.invalidateTags('a');
   expect(await counted(() => near.get('near'), near)).toEqual([0, 1]);
   expect(await counted(() => near.getOrSet('near', () => 2), near)).toEqual([0, 1]);

@@ -15,7 +15,7 @@ import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { SteadyLoad } from '../support/steady-load.js';
 
 const TIMEOUT_MS = 60_000;
-const PATIENT = { timeout: 20_000, interval: 200 };
+const LONG_TIMEOUT = { timeout: 20_000, interval: 200 };
 const HOT_KEYS = 24;
 const KEYS = Array.from({ length: 200 }, (_, index) => `key-${index}`);
 
@@ -43,7 +43,7 @@ async function keysOfA(henge: Command): Promise<string[]> {
 const isMeasured = (henge: Command): Promise<void> =>
   vi.waitFor(async () => {
     expect((await jsonOf<{ load?: LoadShares }>(henge, 'status')).load?.slots.length).toBeGreaterThan(2);
-  }, PATIENT);
+  }, LONG_TIMEOUT);
 
 const post = (node: TestDaemon, path: string, headers: Record<string, string> = { 'x-henge-operator': '1' }) =>
   fetch(`${node.http}/v1/rebalance/${path}`, { method: 'POST', headers });
@@ -101,7 +101,7 @@ describe('a cluster with one busy node', { timeout: TIMEOUT_MS }, () => {
     expect(await (await post(cluster.node('a'), 'auto/off')).json()).toMatchObject({ isAuto: false });
     expect(await (await post(cluster.node('a'), 'auto/on')).json()).toMatchObject({ isAuto: true });
     expect((await henge('rebalance', 'auto', 'off')).status).toBe(0);
-    await expect.poll(() => cluster.node('c').metric('henge_rebalance_auto'), PATIENT).toBe(0);
+    await expect.poll(() => cluster.node('c').metric('henge_rebalance_auto'), LONG_TIMEOUT).toBe(0);
     expect((await henge('rebalance', 'auto', 'maybe')).stderr).toContain("Give 'auto on' or 'auto off'.");
     expect((await henge('rebalance', 'pause', '--dry-run')).stderr).toContain("Only 'load' takes --dry-run.");
   });
@@ -134,10 +134,10 @@ describe('a cluster with one busy node', { timeout: TIMEOUT_MS }, () => {
     const [, swapped] = /3\.00 × its share before, 1\.\d\d × after\n(\d+) slots got another leader/.exec(stdout) ?? [];
     expect([status, swapped], stdout).toEqual([0, '2']);
     for (const name of ['henge_swaps_total', 'henge_swapped_slots']) {
-      await expect.poll(() => cluster.node('a').metric(name), PATIENT).toBe(Number(swapped));
+      await expect.poll(() => cluster.node('a').metric(name), LONG_TIMEOUT).toBe(Number(swapped));
     }
     await load.goesOn(1_000);
-    await expect.poll(async () => (await sharesNow()).peak, PATIENT).toBeLessThanOrEqual(PEAK_BALANCED);
+    await expect.poll(async () => (await sharesNow()).peak, LONG_TIMEOUT).toBeLessThanOrEqual(PEAK_BALANCED);
     expect((await jsonOf<SwapPlan>(henge, 'rebalance', 'load')).swaps).toEqual([]);
     expect((await client.topology()).epoch).toBe(3);
     expect(load.failures).toBe(0);
@@ -151,7 +151,10 @@ describe('a cluster with one busy node', { timeout: TIMEOUT_MS }, () => {
     const { nodes } = await jsonOf<Slots>(henge, 'plan', '--add=d');
     expect(nodes.map(({ slotsBefore }) => slotsBefore)).toEqual([...(await slotsNow()), 0]);
     await cluster.startNode('d');
-    await vi.waitFor(async () => expect(await slotsNow()).toEqual(nodes.map(({ slotsAfter }) => slotsAfter)), PATIENT);
+    await vi.waitFor(
+      async () => expect(await slotsNow()).toEqual(nodes.map(({ slotsAfter }) => slotsAfter)),
+      LONG_TIMEOUT,
+    );
     await load.stop();
     expect([load.failures, await load.lost()]).toEqual([0, []]);
   });
@@ -173,7 +176,7 @@ describe('a swap that is half done', { tags: ['slow'], timeout: TIMEOUT_MS }, ()
       await frozen.freeze();
       const leaders = [...'abcd'].map((name) => ({ name, slots: KEYS.map((key) => slotOf(key)) }));
       await cluster.rewrite('leadership', () => ({ isAuto: false, swap: { epoch: 1, leaders }, counter: 1 }));
-      await expect.poll(() => witness.metric('henge_epoch'), { ...PATIENT, interval: 10 }).toBeGreaterThan(1);
+      await expect.poll(() => witness.metric('henge_epoch'), { ...LONG_TIMEOUT, interval: 10 }).toBeGreaterThan(1);
       expect(await cluster.record('topology')).toHaveProperty('current.nextLeaders');
       (role === 'a replica' ? frozen : coordinator).killAll();
       if (role !== 'a replica') frozen.signalAll('SIGCONT');
@@ -181,7 +184,7 @@ describe('a swap that is half done', { tags: ['slow'], timeout: TIMEOUT_MS }, ()
         const topology = await client.topology();
         expect([topology.members.length, topology.next, topology.gone]).toEqual([3, undefined, undefined]);
         expect(topology).toHaveProperty('leaders', leaders);
-      }, PATIENT);
+      }, LONG_TIMEOUT);
       await load.goesOn(KEYS.length);
     } finally {
       await load.stop();

@@ -8,7 +8,7 @@ import { type Build, describeBuilds, SCRIPTING_RELEASES, TODAY } from '../suppor
 
 const KEYS = Array.from({ length: 40 }, (_, index) => `key:${index}`);
 const WORDS = ['--redis=127.0.0.1:0', '--redis-ack=quorum', '--lease-ttl=1m'];
-const PATIENCE = { timeout: 60_000 };
+const POLL_TIMEOUT = { timeout: 60_000 };
 
 /** Node a is the entry, and of today's build. */
 async function start(rf: number, { main }: Build): Promise<TestCluster> {
@@ -47,15 +47,15 @@ async function readsThroughRedis(rf: number, build: Build): Promise<void> {
   expect(await Promise.all(clients.map(read))).toEqual(expected);
 }
 
-test('the Redis port reads from the replica of a frozen leader', { ...PATIENCE, tags: ['smoke'] }, () =>
+test('the Redis port reads from the replica of a frozen leader', { ...POLL_TIMEOUT, tags: ['smoke'] }, () =>
   readsThroughRedis(2, TODAY),
 );
 
 describeBuilds([TODAY, ...SCRIPTING_RELEASES], 'with replicas of', (build) => {
-  test('the Redis port compares two of three copies', PATIENCE, () => readsThroughRedis(3, build));
+  test('the Redis port compares two of three copies', POLL_TIMEOUT, () => readsThroughRedis(3, build));
 });
 
-test('a client behind one address and the HTTP cache read from replicas too', PATIENCE, async () => {
+test('a client behind one address and the HTTP cache read from replicas too', POLL_TIMEOUT, async () => {
   const cluster = await start(2, TODAY);
   const entry = cluster.node('a');
   await using client = await Henge.connect({ seeds: [entry.address], forward: 'always', deadlineMs: 30_000 });

@@ -23,7 +23,7 @@ import { TestDaemon } from '../support/daemon.js';
 import { NodeDoor } from '../support/node-door.js';
 
 const REDIS = '--redis=127.0.0.1:0';
-const PATIENCE = { timeout: 30_000, interval: 50 };
+const POLL_TIMEOUT = { timeout: 30_000, interval: 50 };
 /** Longer than the silence that ends a feed, and than the interval of gaps while one is missing. */
 const [FEED_LOST_MS, DOUBT_OVER_MS] = [4_000, 11_000];
 const KEYS = Array.from({ length: 30 }, (_, index) => `key:${index}`);
@@ -222,7 +222,7 @@ test('clients of both ports count for --max-connections, and forwarding nodes do
   expect(await allResponses(a.redis, 'PING\r\n')).toBe('-ERR max number of clients reached\r\n');
   expect(await other.mget(KEYS)).toEqual(KEYS);
   await second.quit();
-  await expect.poll(() => allResponses(a.redis, 'QUIT\r\n'), PATIENCE).toBe('+OK\r\n');
+  await expect.poll(() => allResponses(a.redis, 'QUIT\r\n'), POLL_TIMEOUT).toBe('+OK\r\n');
 });
 
 test('the workers of a node share the port, also after their daemon was killed, and count together', async () => {
@@ -236,14 +236,14 @@ test('the workers of a node share the port, also after their daemon was killed, 
   expect(new Set(infos.map((info) => /^run_id:\w{40}/m.exec(info)?.[0])).size).toBe(1);
   expect(infos[0]).toContain(`process_id:${node.child.pid}\r\n`);
   expect(infos[0]).toContain(`tcp_port:${node.redis.split(':')[1]}\r\n`);
-  await expect.poll(() => node.metric('henge_redis_connections'), PATIENCE).toBe(clients.length);
-  await expect.poll(() => node.metric('henge_redis_commands_total'), PATIENCE).toBe(2 * clients.length);
+  await expect.poll(() => node.metric('henge_redis_connections'), POLL_TIMEOUT).toBe(clients.length);
+  await expect.poll(() => node.metric('henge_redis_commands_total'), POLL_TIMEOUT).toBe(2 * clients.length);
   const door = await NodeDoor.open(node.address);
   expect(await door.ask(Opcode.OPERATE, '', '{"kind":"traffic"}')).toContain('"name":"Redis client"');
   door[Symbol.dispose]();
 
   process.kill(node.workerPids[0] ?? Number.NaN, 'SIGKILL');
-  await expect.poll(() => node.workerPids.length, PATIENCE).toBe(3);
+  await expect.poll(() => node.workerPids.length, POLL_TIMEOUT).toBe(3);
   expect(clients.map(({ status }) => status)).toEqual(expect.arrayContaining(['ready', 'end']));
   for (const redis of clients) redis.disconnect();
 
@@ -294,7 +294,7 @@ test('subscribers stay while another node stops gracefully, freezes or dies', as
   }
   const reaches = async (name: string) => {
     using publisher = open(cluster.node(name).redisUrl);
-    await expect.poll(() => publisher.publish('news', name), PATIENCE).toBe(1);
+    await expect.poll(() => publisher.publish('news', name), POLL_TIMEOUT).toBe(1);
   };
   cluster.node('d').signalAll('SIGSTOP');
   await sleep(FEED_LOST_MS);
@@ -339,7 +339,7 @@ describe('a port that another process has', () => {
     try {
       const lines: string[] = [];
       createInterface(dev.stdout).on('line', (line) => lines.push(line));
-      await expect.poll(() => lines.join('\n'), PATIENCE).toContain('Ctrl-C');
+      await expect.poll(() => lines.join('\n'), POLL_TIMEOUT).toContain('Ctrl-C');
       const [url = ''] = /redis:\/\/\S+/.exec(lines.join('\n')) ?? [];
       expect(new URL(url).port).not.toBe(String(port()));
       using redis = open(url);

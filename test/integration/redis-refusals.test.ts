@@ -10,7 +10,7 @@ import { complaintsOf, hasChromium, launchChromium, overflowOf } from '../suppor
 import { TestCluster } from '../support/cluster.js';
 import { type Command, encode, RespConnection } from '../support/differential/connection.js';
 
-const PATIENCE = { timeout: 30_000, interval: 100 };
+const POLL_TIMEOUT = { timeout: 30_000, interval: 100 };
 const SECRET = 'hunter2';
 const CLIENT = '<b>shop (ioredis 5.4.1) at 127.0.0.1';
 const commandsOf = (...lines: string[]): Command[] => lines.map((line) => line.split(' '));
@@ -120,7 +120,7 @@ test('probes, mistakes and unauthenticated connections do not count', async () =
 test('made-up names share one label, and no secret is recorded', async () => {
   const names = Array.from({ length: 300 }, (_, index) => [`${SECRET}${index}`, `bl${SECRET}${index}`]).flat();
   expect(await refusalsOf(names.map((name) => [name, SECRET]))).toEqual({ 'unknown (other)': 600 });
-  await expect.poll(() => page('/v1/refusals'), PATIENCE).toContain('(other)');
+  await expect.poll(() => page('/v1/refusals'), POLL_TIMEOUT).toContain('(other)');
   const recorded = [cluster.node('a').log, await page('/v1/refusals'), await page('/metrics')];
   expect(JSON.stringify(recorded)).not.toContain(SECRET);
 });
@@ -160,9 +160,9 @@ test.skipIf(!hasChromium('refused commands'))("another node's dashboard shows th
   expect(await row.textContent()).toContain(`scardnot offered${CLIENT}3`);
   expect(await tab.locator('#redis-remedies').textContent()).toContain('--scripts');
   await refusalsOf(commandsOf('SCARD s'));
-  await expect.poll(() => tab.locator('#refused').textContent(), PATIENCE).toMatch(/^[1-9]/);
+  await expect.poll(() => tab.locator('#refused').textContent(), POLL_TIMEOUT).toMatch(/^[1-9]/);
   await tab.setViewportSize({ width: 375, height: 800 });
-  await expect.poll(() => overflowOf(tab), PATIENCE).toBe(0);
+  await expect.poll(() => overflowOf(tab), POLL_TIMEOUT).toBe(0);
   expect(complaints).toEqual([]);
 });
 
@@ -175,6 +175,6 @@ test('totals stay exact with more clients than the table has rows', async () => 
   await redis.call('LLEN', 'l');
   expect((await counts()).get('not-offered spop')).toBe(300);
   await expect
-    .poll(async () => JSON.parse(await page('/v1/refusals')).refusals, PATIENCE)
+    .poll(async () => JSON.parse(await page('/v1/refusals')).refusals, POLL_TIMEOUT)
     .toContainEqual(expect.objectContaining({ command: 'llen', clients: ['pod-299 at 127.0.0.1'] }));
 });

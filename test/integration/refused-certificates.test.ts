@@ -10,7 +10,7 @@ import { loadAddon } from '../../src/store/index.js';
 import { type Files, pemOf, TestAuthority } from '../support/certificates.js';
 import { TestDaemon } from '../support/daemon.js';
 
-const PATIENT = { timeout: 30_000 };
+const LONG_TIMEOUT = { timeout: 30_000 };
 
 test('on the data port, the Redis port and the HTTP port, also that of a node', { timeout: 120_000 }, async () => {
   using folder = scratch();
@@ -42,7 +42,7 @@ test('on the data port, the Redis port and the HTTP port, also that of a node', 
     ).rejects.toThrow();
   }
 
-  await expect.poll(() => node.metric('henge_certificates_refused_total'), PATIENT).toBe(11);
+  await expect.poll(() => node.metric('henge_certificates_refused_total'), LONG_TIMEOUT).toBe(11);
   const logged = (isPrimary: boolean): string[] =>
     node.log
       .filter(({ event, pid }) => event === 'certificate-refused' && (pid === node.child.pid) === isPrimary)
@@ -50,6 +50,6 @@ test('on the data port, the Redis port and the HTTP port, also that of a node', 
       .sort();
   const about = (reason: string) => expect.stringMatching(`^refused the certificate of 127.0.0.1: .*${reason}`);
   const reasons = [about('has expired; renew'), about('did not return a certificate'), about('not in --tls-ca')];
-  await expect.poll(() => logged(false), PATIENT).toEqual([about('may be used by servers'), ...reasons]);
+  await expect.poll(() => logged(false), LONG_TIMEOUT).toEqual([about('may be used by servers'), ...reasons]);
   expect(logged(true)).toEqual(reasons);
 });

@@ -19,7 +19,7 @@ import unstorageDriver from '../../src/adapters/unstorage.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import { Henge, type Keyspace } from '../../src/index.js';
 import { sourceProgram } from '../support/import.js';
-import { PATIENT, TestRegion } from '../support/regions.js';
+import { LONG_TIMEOUT, TestRegion } from '../support/regions.js';
 import { type Build, describeBuilds, RELEASES, TODAY } from '../support/releases/builds.js';
 import { FRAMEWORKS } from '../support/session-apps.js';
 import { Visitor } from '../support/web.js';
@@ -98,13 +98,13 @@ describeBuilds([TODAY, ...RELEASES.filter(({ name }) => name !== '82fccb06')], '
     await us.cache.set('plain', 1, { local: true });
     proxy.cut();
     await eu.overflowLog('');
-    await expect.poll(() => us.cache.get('plain'), PATIENT).toBeUndefined();
+    await expect.poll(() => us.cache.get('plain'), LONG_TIMEOUT).toBeUndefined();
     await expectKept();
     proxy.mend();
     await us.hasGaps(gaps + 1);
     expect(await keysOf(us, 'plain')).toEqual([]);
     await expectKept();
-    await expect.poll(async () => (await us.status()).follows[0]?.isMissing, PATIENT).toBe(false);
+    await expect.poll(async () => (await us.status()).follows[0]?.isMissing, LONG_TIMEOUT).toBe(false);
   }, 60_000);
 });
 
@@ -116,10 +116,10 @@ test('a chunked session in an inner namespace survives a gap beyond the limit on
   await us.cache.set('plain', 1, { local: true });
   proxy.cut();
   await eu.overflowLog('');
-  await expect.poll(() => us.cache.get('plain'), PATIENT).toBeUndefined();
+  await expect.poll(() => us.cache.get('plain'), LONG_TIMEOUT).toBeUndefined();
   proxy.mend();
   await us.hasGaps(gaps + 1);
-  await expect.poll(async () => (await us.status()).follows[0]?.isMissing, PATIENT).toBe(false);
+  await expect.poll(async () => (await us.status()).follows[0]?.isMissing, LONG_TIMEOUT).toBe(false);
   expect(await store.get('large')).toMatchObject({ user: 'ada' });
 });
 

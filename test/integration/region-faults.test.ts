@@ -7,7 +7,7 @@ import { FaultProxy, urlThrough } from '../../rig/network/index.js';
 import { Henge, type Member } from '../../src/client/index.js';
 import { HEAD_KEY, NOTE_PREFIX } from '../../src/regions/keys.js';
 import type { FollowedStatus } from '../../src/status/regions.js';
-import { PATIENT, TestRegion } from '../support/regions.js';
+import { LONG_TIMEOUT, TestRegion } from '../support/regions.js';
 
 const SLOW = { timeout: 180_000 };
 const keysOf = (name: string, count: number): string[] =>
@@ -44,7 +44,7 @@ describe('with one node a side', () => {
     const from = follower.cluster.node('x').log.length;
     await keep(follower, ['shop:canary', 'own']);
     await cause();
-    await expect.poll(() => linkOf(follower), PATIENT).toMatchObject({ gaps: gaps + 1, state: 'following' });
+    await expect.poll(() => linkOf(follower), LONG_TIMEOUT).toMatchObject({ gaps: gaps + 1, state: 'following' });
     await follower.catchUp(origin, 'shop:');
     expect(await follower.cache.getMany(['shop:canary', 'own'])).toEqual([undefined, 'old']);
     expect(await linkOf(follower)).toMatchObject({
@@ -59,10 +59,12 @@ describe('with one node a side', () => {
     await keep(follower, [...keys, 'shop:canary']);
     proxy.cut();
     await origin.cache.deleteMany(keys);
-    await expect.poll(async () => (await origin.status()).followers[0]?.backlogBytes, PATIENT).toBeGreaterThan(20_000);
+    await expect
+      .poll(async () => (await origin.status()).followers[0]?.backlogBytes, LONG_TIMEOUT)
+      .toBeGreaterThan(20_000);
     expect(await countKept(follower, keys)).toBe(keys.length);
     proxy.mend();
-    await expect.poll(() => countKept(follower, keys), PATIENT).toBe(0);
+    await expect.poll(() => countKept(follower, keys), LONG_TIMEOUT).toBe(0);
     expect([await follower.cache.get('shop:canary'), (await linkOf(follower)).gaps]).toEqual(['old', 0]);
   });
 
@@ -71,7 +73,7 @@ describe('with one node a side', () => {
       proxy.cut();
       await origin.cache.deleteMany(keysOf('many', 10_000));
       await expect
-        .poll(() => origin.status(), PATIENT)
+        .poll(() => origin.status(), LONG_TIMEOUT)
         .toMatchObject({ logBytes: 0, followers: [{ backlogBytes: null }] });
       proxy.mend();
     }));
@@ -86,10 +88,10 @@ describe('with one node a side', () => {
     await follow('--delay=2s');
     await keep(follower, ['shop:late']);
     await origin.cache.delete('shop:late');
-    await expect.poll(() => follower.cache.has('shop:late'), PATIENT).toBe(false);
+    await expect.poll(() => follower.cache.has('shop:late'), LONG_TIMEOUT).toBe(false);
     await follower.cache.getOrSet('shop:late', () => 'old');
     expect(await follower.cache.has('shop:late')).toBe(true);
-    await expect.poll(() => follower.cache.has('shop:late'), PATIENT).toBe(false);
+    await expect.poll(() => follower.cache.has('shop:late'), LONG_TIMEOUT).toBe(false);
   });
 
   test('with a delay, the next relay repeats the clear of a gap only when that is due', async () => {
@@ -105,7 +107,7 @@ describe('with one node a side', () => {
     await follower.catchUp(origin, 'shop:');
     expect([await follower.cache.has('shop:canary'), (await linkOf(follower)).gaps]).toEqual([true, gaps]);
     await follow();
-    await expect.poll(() => follower.cache.has('shop:canary'), PATIENT).toBe(false);
+    await expect.poll(() => follower.cache.has('shop:canary'), LONG_TIMEOUT).toBe(false);
     await follower.catchUp(origin, 'shop:');
     expect(await linkOf(follower)).toMatchObject({ gaps });
   });
@@ -115,11 +117,11 @@ describe('with one node a side', () => {
     // The cursor is saved, and would not be saved again on this idle link.
     await sleep(1_000);
     await follower.cache.set(`${NOTE_PREFIX}ab}L`, '');
-    await expect.poll(() => linkOf(follower), PATIENT).toMatchObject({ gaps: gaps + 1 });
+    await expect.poll(() => linkOf(follower), LONG_TIMEOUT).toMatchObject({ gaps: gaps + 1 });
     await follow();
     const replayed = (await linkOf(follower)).replayed;
     await follower.catchUp(origin, 'shop:');
-    await expect.poll(async () => (await linkOf(follower)).replayed, PATIENT).toBeGreaterThan(replayed);
+    await expect.poll(async () => (await linkOf(follower)).replayed, LONG_TIMEOUT).toBeGreaterThan(replayed);
     expect(await linkOf(follower)).toMatchObject({
       gaps: gaps + 1,
       lastGap: { reason: expect.stringMatching(/this cluster/) },
@@ -132,10 +134,12 @@ describe('with one node a side', () => {
     const redis = new Redis(follower.cluster.node('x').redisUrl);
     onTestFinished(() => redis.disconnect());
     await keep(follower, ['shop:kept', 'shop:changed', 'own']);
-    await expect.poll(() => near.get('shop:kept').then(() => near.metrics().near.hits), PATIENT).toBeGreaterThan(0);
+    await expect
+      .poll(() => near.get('shop:kept').then(() => near.metrics().near.hits), LONG_TIMEOUT)
+      .toBeGreaterThan(0);
     proxy.cut();
     await origin.cache.delete('shop:changed');
-    await expect.poll(() => near.get('shop:kept'), PATIENT).toBeUndefined();
+    await expect.poll(() => near.get('shop:kept'), LONG_TIMEOUT).toBeUndefined();
     expect([await redis.get('shop:kept'), await redis.mget('shop:kept', 'own')]).toEqual([null, [null, 'old']]);
     for (const value of [1, 2]) expect(await follower.cache.getOrSet('shop:loaded', () => value)).toBe(value);
     let endSlowLoad: ((value: string) => void) | undefined;
@@ -150,7 +154,7 @@ describe('with one node a side', () => {
     );
     expect(await linkOf(follower)).toMatchObject({ isMissing: true });
     proxy.mend();
-    await expect.poll(() => near.getMany(['shop:kept', 'shop:changed']), PATIENT).toEqual(['old', undefined]);
+    await expect.poll(() => near.getMany(['shop:kept', 'shop:changed']), LONG_TIMEOUT).toEqual(['old', undefined]);
     await follow();
   }, 60_000);
 
@@ -173,9 +177,9 @@ describe('with one node a side', () => {
     await keep(follower, ['shop:canary']);
     await origin.cluster.node('a')[Symbol.asyncDispose]();
     proxy.target = (await origin.cluster.startNode('a')).address;
-    await expect.poll(() => follower.cache.has('shop:canary'), PATIENT).toBe(false);
+    await expect.poll(() => follower.cache.has('shop:canary'), LONG_TIMEOUT).toBe(false);
     await expect
-      .poll(() => linkOf(follower), PATIENT)
+      .poll(() => linkOf(follower), LONG_TIMEOUT)
       .toMatchObject({ state: 'following', lastGap: expect.any(Object) });
   });
 });
@@ -212,13 +216,13 @@ test(
       await follower.catchUp(origin, 'shop:');
       await region.cluster.startNode(name);
       await expect
-        .poll(async () => (await region.cache.topology()).members.map(({ state }) => state), PATIENT)
+        .poll(async () => (await region.cache.topology()).members.map(({ state }) => state), LONG_TIMEOUT)
         .toEqual(['in', 'in', 'in']);
       await region.cluster.isInSync();
     }
     isOver = true;
     await load;
-    await expect.poll(() => countKept(follower, acknowledged), PATIENT).toBe(0);
+    await expect.poll(() => countKept(follower, acknowledged), LONG_TIMEOUT).toBe(0);
     expect(acknowledged.length).toBeGreaterThan(500);
     expect([await countKept(follower, canaries), (await linkOf(follower)).gaps]).toEqual([canaries.length, 0]);
   },
@@ -236,6 +240,6 @@ test('with one copy, a node that returns empty before its failover is a gap', SL
   await origin.cluster.node(name)[Symbol.asyncDispose]();
   await origin.cluster.startNode(name);
   await expect
-    .poll(() => linkOf(follower), PATIENT)
+    .poll(() => linkOf(follower), LONG_TIMEOUT)
     .toMatchObject({ lastGap: { reason: expect.stringMatching(/lost acknowledged/) } });
 });

@@ -2,7 +2,7 @@
 // @module-tag slow
 import { expect, test } from 'vitest';
 import { FaultProxy, urlThrough } from '../../rig/network/index.js';
-import { PATIENT, TestRegion } from '../support/regions.js';
+import { LONG_TIMEOUT, TestRegion } from '../support/regions.js';
 
 const LONG_FAILOVER_MS = 12_000;
 
@@ -22,6 +22,6 @@ test.for([
     seen.push(...(await follower.status()).follows);
     return seen.at(-1)?.lagMs;
   };
-  await expect.poll(lagMs, { ...PATIENT, interval: 250 }).toBeGreaterThan(LONG_FAILOVER_MS);
+  await expect.poll(lagMs, { ...LONG_TIMEOUT, interval: 250 }).toBeGreaterThan(LONG_FAILOVER_MS);
   expect(seen.filter((link) => (link.state === 'behind') !== link.lagMs > LONG_FAILOVER_MS)).toEqual([]);
 });

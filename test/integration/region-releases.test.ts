@@ -11,7 +11,7 @@ import { FaultProxy, urlThrough } from '../../rig/network/index.js';
 import { ROOT } from '../../rig/paths.js';
 import type { Henge } from '../../src/client/index.js';
 import type { RegionsStatus } from '../../src/status/regions.js';
-import { PATIENT, TestRegion } from '../support/regions.js';
+import { LONG_TIMEOUT, TestRegion } from '../support/regions.js';
 import {
   type Build,
   EARLY_RELEASES,
@@ -75,7 +75,7 @@ describe('the client', () => {
     const options = { ttl: 1, staleWhileRevalidate: '1h' } as const;
     const refresh = async (key: string): Promise<void> => {
       await eu.cache.getOrSet(key, () => 'first', options);
-      await expect.poll(() => old.getOrSet(key, () => 'second', options), PATIENT).toBe('second');
+      await expect.poll(() => old.getOrSet(key, () => 'second', options), LONG_TIMEOUT).toBe('second');
     };
     expect(await crosses(refresh)).toEqual([false, false]);
   });
@@ -145,12 +145,14 @@ describe.each(EARLY_RELEASES.map((release) => [release.name, release] as const))
     await cluster.settles();
     await using cache = await cluster.connect(TODAY);
     const status = () => cache.operate('a', { kind: 'regions' }, 5_000);
-    await expect.poll(status, PATIENT).toMatchObject({ error: expect.stringContaining('b runs an older release') });
+    await expect
+      .poll(status, LONG_TIMEOUT)
+      .toMatchObject({ error: expect.stringContaining('b runs an older release') });
     await cluster.stopNode('b');
     await cluster.startNode(TODAY, 'b');
     await follower.hasGaps(1);
     expect(await follower.cache.has('shop:key')).toBe(false);
-    await expect.poll(status, PATIENT).toMatchObject({ error: null });
+    await expect.poll(status, LONG_TIMEOUT).toMatchObject({ error: null });
   }, 120_000);
 });
 
@@ -182,9 +184,9 @@ test.for(LATER_RELEASES)(
       for (const proxy of [toWest, toEast]) proxy.mend();
 
       for (const cache of [inWest, inEast]) {
-        await expect.poll(() => cache.getMany(keys), PATIENT).toEqual([undefined, undefined, 'old']);
+        await expect.poll(() => cache.getMany(keys), LONG_TIMEOUT).toEqual([undefined, undefined, 'old']);
         const links = async () => ((await cache.operate('a', { kind: 'regions' }, 5_000)) as RegionsStatus).follows;
-        await expect.poll(links, PATIENT).toMatchObject([{ state: 'following', gaps: 0, error: null }]);
+        await expect.poll(links, LONG_TIMEOUT).toMatchObject([{ state: 'following', gaps: 0, error: null }]);
       }
     }
   },

@@ -10,7 +10,7 @@ import { Henge } from '../../src/client/index.js';
 import { NOTE_PREFIX } from '../../src/regions/keys.js';
 import { type Files, pemOf, TestAuthority } from '../support/certificates.js';
 import { TestDaemon } from '../support/daemon.js';
-import { PATIENT } from '../support/regions.js';
+import { LONG_TIMEOUT } from '../support/regions.js';
 
 const folder = scratch();
 const path = (name: string): string => join(folder.path, name);
@@ -49,7 +49,7 @@ async function expectToCross(): Promise<void> {
   await using here = await Henge.connect({ seeds: follower.address, deadlineMs: 10_000 });
   await here.set('shop:a', 'old');
   await app.delete('shop:a');
-  await expect.poll(() => here.has('shop:a'), PATIENT).toBe(false);
+  await expect.poll(() => here.has('shop:a'), LONG_TIMEOUT).toBe(false);
 }
 
 describe('henge region add refuses', () => {
@@ -161,9 +161,9 @@ test("the link outlives the replacement of the cluster's secret", { timeout: 120
     follower.signal('SIGTERM');
     await follower.ended;
     follower = await startFollower();
-    await expect.poll(sealsOf, PATIENT).toBe(seals);
+    await expect.poll(sealsOf, LONG_TIMEOUT).toBe(seals);
     await expect
-      .poll(async () => JSON.parse((await region('list', '--json')).stdout).follows, PATIENT)
+      .poll(async () => JSON.parse((await region('list', '--json')).stdout).follows, LONG_TIMEOUT)
       .toMatchObject([{ state: 'following' }]);
     await expectToCross();
   }

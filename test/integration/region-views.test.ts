@@ -4,7 +4,7 @@ import { beforeAll, expect, test } from 'vitest';
 import { FaultProxy, urlThrough } from '../../rig/network/index.js';
 import { complaintsOf, hasChromium, launchChromium, overflowOf } from '../support/browser.js';
 import type { TestDaemon } from '../support/daemon.js';
-import { PATIENT, TestRegion } from '../support/regions.js';
+import { LONG_TIMEOUT, TestRegion } from '../support/regions.js';
 
 let [eu, us, proxy, node] = [] as unknown as [TestRegion, TestRegion, FaultProxy, TestDaemon];
 
@@ -38,9 +38,9 @@ test('all views show lag and backlog of a sound link', async () => {
     us.follow('eu', eu.url, '--prefix=shop:'),
   ]);
   await eu.catchUp(us, 'shop:');
-  await expect.poll(() => figure('replayed_total{origin="us"}'), PATIENT).toBe(2);
-  await expect.poll(() => figure('follower_backlog_bytes{follower="us"}'), PATIENT).toBe(0);
-  await expect.poll(() => figure('lag_exceeded{origin="us"}'), PATIENT).toBe(0);
+  await expect.poll(() => figure('replayed_total{origin="us"}'), LONG_TIMEOUT).toBe(2);
+  await expect.poll(() => figure('follower_backlog_bytes{follower="us"}'), LONG_TIMEOUT).toBe(0);
+  await expect.poll(() => figure('lag_exceeded{origin="us"}'), LONG_TIMEOUT).toBe(0);
   expect(await figure('lag_seconds{origin="us"}')).toBeLessThan(5);
   expect(await figure('running')).toBe(1);
   const { status, stdout } = await eu.henge('status');
@@ -52,19 +52,19 @@ test('all views show lag and backlog of a sound link', async () => {
 test('a cut is a warning in all views but /readyz, and so is the gap after it', { timeout: 90_000 }, async () => {
   proxy.cut();
   const warnings = ['region-behind', 'region-unfollowed', 'region-misses'];
-  await expect.poll(() => page('/v1/cluster').then(codesIn), PATIENT).toEqual(warnings);
+  await expect.poll(() => page('/v1/cluster').then(codesIn), LONG_TIMEOUT).toEqual(warnings);
   const { status, stdout } = await eu.henge('status', '--json');
   expect([status, codesIn(stdout)]).toEqual([0, warnings]);
   expect(await figure('lag_seconds{origin="us"}')).toBeGreaterThan(5);
   expect(JSON.parse(await page('/readyz'))).toEqual({ ready: true, reasons: [] });
-  await expect.poll(() => logged('region-warning'), PATIENT).toEqual(expect.arrayContaining(warnings));
+  await expect.poll(() => logged('region-warning'), LONG_TIMEOUT).toEqual(expect.arrayContaining(warnings));
 
   await us.overflowLog('shop:');
   proxy.mend();
-  await expect.poll(() => page('/v1/cluster').then(codesIn), PATIENT).toEqual(['region-gap']);
+  await expect.poll(() => page('/v1/cluster').then(codesIn), LONG_TIMEOUT).toEqual(['region-gap']);
   expect(await figure('gaps_total{origin="us"}')).toBe(1);
   expect(Date.now() / 1_000 - (await figure('last_gap_timestamp_seconds{origin="us"}'))).toBeLessThan(60);
-  await expect.poll(() => logged('region-recovered'), PATIENT).toEqual(expect.arrayContaining(warnings));
+  await expect.poll(() => logged('region-recovered'), LONG_TIMEOUT).toEqual(expect.arrayContaining(warnings));
 });
 
 test.skipIf(!hasChromium('the panel of regions'))('the dashboard has a panel, also on a phone', async () => {
@@ -75,10 +75,10 @@ test.skipIf(!hasChromium('the panel of regions'))('the dashboard has a panel, al
   const cellsOf = (id: string) => tab.locator(`#${id} td`).allTextContents();
   const time = expect.stringMatching(/^[\d.]+ m?s/);
   const followed = ['us', 'following', time, '0 B', expect.stringMatching(/^\d+$/), '1', 'shop:*'];
-  await expect.poll(() => cellsOf('followed'), PATIENT).toEqual(followed);
+  await expect.poll(() => cellsOf('followed'), LONG_TIMEOUT).toEqual(followed);
   expect(await cellsOf('followers')).toEqual(['us', time, '0 B', 'shop:*']);
   await tab.getByText('were cleared').first().waitFor();
   await tab.setViewportSize({ width: 360, height: 740 });
-  await expect.poll(() => overflowOf(tab), PATIENT).toBe(0);
+  await expect.poll(() => overflowOf(tab), LONG_TIMEOUT).toBe(0);
   expect(complaints).toEqual([]);
 });

@@ -2,7 +2,7 @@
 import { Redis } from 'ioredis';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Henge } from '../../src/client/index.js';
-import { PATIENT, TestRegion } from '../support/regions.js';
+import { LONG_TIMEOUT, TestRegion } from '../support/regions.js';
 
 let [eu, us] = [] as unknown as [TestRegion, TestRegion];
 
@@ -119,7 +119,7 @@ describe('the client', () => {
     const all = [Buffer.from('shop:\xff\x00{a}', 'latin1'), 'shop:'.padEnd(50_000, 'x'), 'shop:'.padEnd(65_535, 'y')];
     for (const key of all) await keep(us.cache, key);
     for (const key of all) await eu.cache.delete(key);
-    await expect.poll(() => us.cache.getMany(all), PATIENT).toEqual([undefined, undefined, undefined]);
+    await expect.poll(() => us.cache.getMany(all), LONG_TIMEOUT).toEqual([undefined, undefined, undefined]);
   });
 
   test('a load that began before the invalidation arrived is not stored', async () => {
@@ -297,7 +297,7 @@ test('a prefix whose sets keep crossing in both directions is reported', async (
     await us.cache.set('shop:bounce', 1);
     await eu.catchUp(us, 'shop:');
   }
-  await expect.poll(async () => (await us.status()).bouncing, PATIENT).toEqual(['shop:']);
+  await expect.poll(async () => (await us.status()).bouncing, LONG_TIMEOUT).toEqual(['shop:']);
 });
 
 test('all this has caused no gap, and leaves no log behind', async () => {
@@ -308,7 +308,7 @@ test('all this has caused no gap, and leaves no log behind', async () => {
       follows: [{ state: 'following', gaps: 0 }],
       followers: [{ backlogBytes: 0 }],
     };
-    await expect.poll(() => region.status(), PATIENT).toMatchObject(idle);
+    await expect.poll(() => region.status(), LONG_TIMEOUT).toMatchObject(idle);
   }
   expect((await eu.henge('region', 'list')).stdout).toMatch(
     /^us +following +\d\.\d s +0 B +\d+ +0 +shop:\*, filled:\*/m,

@@ -19,7 +19,7 @@ const SHORT_MS = 2_000;
 const MEDIUM_MS = 6_000;
 const LONG_MS = 20_000;
 const SECRET = 'a secret that is long enough';
-const PATIENCE = { timeout: 40_000, interval: 20 };
+const POLL_TIMEOUT = { timeout: 40_000, interval: 20 };
 
 /** Opens a registry that is closed at the end of the scope. */
 async function open(...urls: readonly string[]): Promise<Registry & Disposable> {
@@ -44,7 +44,7 @@ async function proxyBefore(etcd: Etcd): Promise<FaultProxy & { readonly mutedPat
 
 /** Puts a record like a coordinator does: after an error it reads the record again. */
 async function putOn(registry: Registry, value: unknown): Promise<void> {
-  const untilMs = monotonicMs() + PATIENCE.timeout;
+  const untilMs = monotonicMs() + POLL_TIMEOUT.timeout;
   for (;;) {
     try {
       const found = await registry.get('topology');
@@ -66,15 +66,15 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     const lease = await registry.openLease(MEDIUM_MS);
     await lease.hold('alive/a', {});
     await putOn(other, 1);
-    await expect.poll(() => told, PATIENCE).toEqual(['alive/a={}', 'topology=1']);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['alive/a={}', 'topology=1']);
 
     await etcd.kill();
     await expect(registry.get('topology')).rejects.toThrow(/ECONNREFUSED|ECONNRESET|hang up/);
     const validUntilMs = lease.validUntilMs;
     await etcd.restart();
     await putOn(other, 2);
-    await expect.poll(() => told, PATIENCE).toEqual(['alive/a={}', 'topology=1', 'topology=2']);
-    await expect.poll(() => lease.validUntilMs, PATIENCE).toBeGreaterThan(validUntilMs);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['alive/a={}', 'topology=1', 'topology=2']);
+    await expect.poll(() => lease.validUntilMs, POLL_TIMEOUT).toBeGreaterThan(validUntilMs);
     expect(lease.isLost).toBe(false);
     expect(await other.get('alive/a')).toBeDefined();
   });
@@ -85,20 +85,20 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     const { told } = follow(registry, '');
     const lease = await registry.openLease(SHORT_MS);
     await lease.hold('alive/a', { incarnation: 'x' });
-    await expect.poll(() => told, PATIENCE).toHaveLength(1);
+    await expect.poll(() => told, POLL_TIMEOUT).toHaveLength(1);
 
     await etcd.pause();
     await expect(registry.get('alive/a')).rejects.toThrow('no answer within');
-    await expect.poll(() => monotonicMs() > lease.validUntilMs + SHORT_MS, PATIENCE).toBe(true);
+    await expect.poll(() => monotonicMs() > lease.validUntilMs + SHORT_MS, POLL_TIMEOUT).toBe(true);
     expect(lease.isLost).toBe(false);
     etcd.resume();
-    await expect.poll(() => lease.isLost, PATIENCE).toBe(true);
-    await expect.poll(() => told, PATIENCE).toEqual(['alive/a={"incarnation":"x"}', 'alive/a gone']);
+    await expect.poll(() => lease.isLost, POLL_TIMEOUT).toBe(true);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['alive/a={"incarnation":"x"}', 'alive/a gone']);
     await expect(lease.hold('alive/a', {})).rejects.toThrow('lost');
 
     const next = await registry.openLease(SHORT_MS);
     expect(await next.hold('alive/a', { incarnation: 'x' })).toBe(true);
-    await expect.poll(() => told, PATIENCE).toHaveLength(3);
+    await expect.poll(() => told, POLL_TIMEOUT).toHaveLength(3);
   });
 
   test('counts its lease from the moment a keep-alive is sent, not from its answer', async () => {
@@ -108,7 +108,7 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     const lease = await registry.openLease(SHORT_MS);
     proxy.delayMs.response = SHORT_MS / 5;
     const first = lease.validUntilMs;
-    await expect.poll(() => lease.validUntilMs, PATIENCE).toBeGreaterThan(first);
+    await expect.poll(() => lease.validUntilMs, POLL_TIMEOUT).toBeGreaterThan(first);
     expect(lease.validUntilMs).toBeLessThanOrEqual(monotonicMs() + SHORT_MS - proxy.delayMs.response);
   });
 
@@ -118,12 +118,12 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     const { told } = follow(registry, '');
     const lease = await registry.openLease(SHORT_MS);
     await lease.hold('coordinator', {});
-    await expect.poll(() => told, PATIENCE).toEqual(['coordinator={}']);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['coordinator={}']);
     const { leases } = (await etcd.ask('/v3/lease/leases', {})) as { leases: { ID: string }[] };
     for (const { ID } of leases) await etcd.ask('/v3/lease/revoke', { ID });
-    await expect.poll(() => lease.isLost, PATIENCE).toBe(true);
+    await expect.poll(() => lease.isLost, POLL_TIMEOUT).toBe(true);
     await lease.lost;
-    await expect.poll(() => told, PATIENCE).toEqual(['coordinator={}', 'coordinator gone']);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['coordinator={}', 'coordinator gone']);
   });
 
   test('notices a revoked lease when it next holds a record', async () => {
@@ -145,15 +145,15 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     // The watch reads all records. Its stream is then held back until its revision is compacted.
     proxy.filter = ({ bytes }) => (pathOf(bytes) === '/v3/watch' ? 'hold' : 'pass');
     const { told } = follow(registry, '');
-    await expect.poll(() => proxy.held, PATIENCE).toBe(1);
+    await expect.poll(() => proxy.held, POLL_TIMEOUT).toBe(1);
     for (const value of ['one', 'two', 'three']) await putOn(other, value);
     const { header } = (await etcd.ask('/v3/kv/range', { key: 'AA==' })) as { header: { revision: string } };
     await etcd.ask('/v3/kv/compaction', { revision: header.revision });
     proxy.filter = () => 'pass';
     proxy.release();
-    await expect.poll(() => told.at(-1), PATIENCE).toBe('topology="three"');
+    await expect.poll(() => told.at(-1), POLL_TIMEOUT).toBe('topology="three"');
     await putOn(other, 'after');
-    await expect.poll(() => told.at(-1), PATIENCE).toBe('topology="after"');
+    await expect.poll(() => told.at(-1), POLL_TIMEOUT).toBe('topology="after"');
   });
 
   test('reports changes made while its connection was cut, deletions too', async () => {
@@ -164,12 +164,12 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     const { told } = follow(registry, '');
     const lease = await other.openLease(LONG_MS);
     await lease.hold('alive/a', {});
-    await expect.poll(() => told, PATIENCE).toEqual(['alive/a={}']);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['alive/a={}']);
     proxy.cut();
     await lease.close();
     await putOn(other, 1);
     proxy.mend();
-    await expect.poll(() => told, PATIENCE).toEqual(['alive/a={}', 'alive/a gone', 'topology=1']);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['alive/a={}', 'alive/a gone', 'topology=1']);
   });
 
   test('replaces a watch that falls silent', async () => {
@@ -179,12 +179,12 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     using other = await open(etcd.url);
     const { told } = follow(registry, '');
     await putOn(other, 1);
-    await expect.poll(() => told, PATIENCE).toEqual(['topology=1']);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['topology=1']);
     proxy.mutedPaths.add('/v3/watch');
     await putOn(other, 2);
-    await expect.poll(() => told, PATIENCE).toEqual(['topology=1', 'topology=2']);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['topology=1', 'topology=2']);
     await putOn(other, 3);
-    await expect.poll(() => told, PATIENCE).toEqual(['topology=1', 'topology=2', 'topology=3']);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['topology=1', 'topology=2', 'topology=3']);
   });
 
   test('does not read unchanged records again, even if other programs write to etcd', async () => {
@@ -193,7 +193,7 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     const table = 'x'.repeat(100_000);
     await putOn(registry, table);
     const { told } = follow(registry, '');
-    await expect.poll(() => told, PATIENCE).toHaveLength(1);
+    await expect.poll(() => told, POLL_TIMEOUT).toHaveLength(1);
     const metric = async (name: RegExp): Promise<number> => {
       const lines = (await (await fetch(`${etcd.url}/metrics`)).text()).split('\n');
       return Number(lines.find((line) => name.test(line))?.replace(/.* /, ''));
@@ -202,7 +202,7 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     const sentBytes = () => metric(/^etcd_network_client_grpc_sent_bytes_total/);
     const [readingsBefore, bytesBefore] = [await readings(), await sentBytes()];
     await etcd.ask('/v3/kv/put', { key: btoa('other'), value: btoa('program') });
-    await expect.poll(readings, { ...PATIENCE, interval: 200 }).toBeGreaterThanOrEqual(readingsBefore + 3);
+    await expect.poll(readings, { ...POLL_TIMEOUT, interval: 200 }).toBeGreaterThanOrEqual(readingsBefore + 3);
     expect((await sentBytes()) - bytesBefore).toBeLessThan(table.length / 10);
   });
 
@@ -212,7 +212,7 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     using registry = await open(`http://${proxy.address}`);
     const lease = await registry.openLease(1_000);
     const { validUntilMs } = lease;
-    await expect.poll(() => lease.validUntilMs, PATIENCE).toBeGreaterThan(validUntilMs);
+    await expect.poll(() => lease.validUntilMs, POLL_TIMEOUT).toBeGreaterThan(validUntilMs);
     await lease.close();
   });
 
@@ -237,13 +237,13 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     const { told } = follow(registry, '');
     const lease = await registry.openLease(MEDIUM_MS);
     for (let value = 1; value <= 5; value++) await putOn(registry, value);
-    await expect.poll(() => told.at(-1), PATIENCE).toBe('topology=5');
+    await expect.poll(() => told.at(-1), POLL_TIMEOUT).toBe('topology=5');
     await etcd.kill();
     await etcd.restart({ isAfresh: true });
-    await expect.poll(() => lease.isLost, PATIENCE).toBe(true);
-    await expect.poll(() => told.at(-1), PATIENCE).toBe('topology gone');
+    await expect.poll(() => lease.isLost, POLL_TIMEOUT).toBe(true);
+    await expect.poll(() => told.at(-1), POLL_TIMEOUT).toBe('topology gone');
     await putOn(registry, 6);
-    await expect.poll(() => told.at(-1), PATIENCE).toBe('topology=6');
+    await expect.poll(() => told.at(-1), POLL_TIMEOUT).toBe('topology=6');
   });
 });
 
@@ -258,13 +258,13 @@ describe.skipIf(!isEtcdInstalled)('a registry in an etcd of three members', () =
     const lease = await registry.openLease(MEDIUM_MS);
     await lease.hold('coordinator', {});
     await putOn(registry, 1);
-    await expect.poll(() => told, PATIENCE).toEqual(['coordinator={}', 'topology=1']);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['coordinator={}', 'topology=1']);
 
     await etcd.kill(leader);
     await putOn(registry, 2);
-    await expect.poll(() => told, PATIENCE).toEqual(['coordinator={}', 'topology=1', 'topology=2']);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['coordinator={}', 'topology=1', 'topology=2']);
     const validUntilMs = lease.validUntilMs;
-    await expect.poll(() => lease.validUntilMs, PATIENCE).toBeGreaterThan(validUntilMs);
+    await expect.poll(() => lease.validUntilMs, POLL_TIMEOUT).toBeGreaterThan(validUntilMs);
     const guard = { key: 'coordinator', revision: lease.heldRevision('coordinator') ?? 0 } as const;
     const found = await registry.get('topology');
     expect(await registry.put('topology', 3, found?.revision ?? 0, guard)).toBeDefined();
@@ -279,13 +279,13 @@ describe.skipIf(!isEtcdInstalled)('a registry in an etcd of three members', () =
     const { told } = follow(registry, '');
     const lease = await registry.openLease(MEDIUM_MS);
     await lease.hold('alive/a', {});
-    await expect.poll(() => told, PATIENCE).toEqual(['alive/a={}']);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['alive/a={}']);
 
     await etcd.pause(follower);
     await putOn(other, 1);
-    await expect.poll(() => told, PATIENCE).toEqual(['alive/a={}', 'topology=1']);
+    await expect.poll(() => told, POLL_TIMEOUT).toEqual(['alive/a={}', 'topology=1']);
     const validUntilMs = lease.validUntilMs;
-    await expect.poll(() => lease.validUntilMs, PATIENCE).toBeGreaterThan(validUntilMs);
+    await expect.poll(() => lease.validUntilMs, POLL_TIMEOUT).toBeGreaterThan(validUntilMs);
     expect(lease.isLost).toBe(false);
   });
 

@@ -26,7 +26,7 @@ import { follow, sleep } from '../support/registry.js';
 
 const LONG_MS = 30_000;
 const SHORT_MS = 2_000;
-const PATIENCE = { timeout: 40_000, interval: 50 };
+const POLL_TIMEOUT = { timeout: 40_000, interval: 50 };
 const CONFIG_MAPS = '/api/v1/namespaces/shop/configmaps';
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/shop/leases';
 const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1'));
@@ -60,9 +60,9 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
       using registry = open('silent', proxy.variables);
       proxy.tamper = (passing) => void (isWatch(passing) && Object.assign(passing, { response: 'silent' }));
       const { told } = follow(registry, '');
-      await expect.poll(() => proxy.requests.filter(isWatch).length, PATIENCE).toBe(2);
+      await expect.poll(() => proxy.requests.filter(isWatch).length, POLL_TIMEOUT).toBe(2);
       await registry.put('config', 1, 0);
-      await expect.poll(() => told, PATIENCE).toEqual(['config=1']);
+      await expect.poll(() => told, POLL_TIMEOUT).toEqual(['config=1']);
     });
 
     test('goes on from stream to stream without listing again', async ({ expect }) => {
@@ -71,20 +71,20 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
       // The server ends these streams long before the registry would give them up.
       proxy.tamper = (passing) => void (isWatch(passing) && passing.url.searchParams.set('timeoutSeconds', '3'));
       const { told } = follow(registry, '');
-      await expect.poll(() => proxy.requests.filter(isWatch).length, PATIENCE).toBeGreaterThanOrEqual(4);
+      await expect.poll(() => proxy.requests.filter(isWatch).length, POLL_TIMEOUT).toBeGreaterThanOrEqual(4);
       expect(proxy.requests.filter((passing) => !isWatch(passing))).toHaveLength(2);
       await registry.put('config', 1, 0);
-      await expect.poll(() => told, PATIENCE).toEqual(['config=1']);
+      await expect.poll(() => told, POLL_TIMEOUT).toEqual(['config=1']);
     });
 
     test('carries a record that takes many packets, and says why one is too large', async ({ expect }) => {
       using registry = open('large');
       await registry.put('config', 1, 0);
       const { told } = follow(registry, '');
-      await expect.poll(() => told, PATIENCE).toHaveLength(1);
+      await expect.poll(() => told, POLL_TIMEOUT).toHaveLength(1);
       const value = 'aé€\n😀'.repeat(50_000);
       const revision = (await registry.put('topology', value, 0)) ?? 0;
-      await expect.poll(() => told.at(-1) === `topology=${JSON.stringify(value)}`, PATIENCE).toBe(true);
+      await expect.poll(() => told.at(-1) === `topology=${JSON.stringify(value)}`, POLL_TIMEOUT).toBe(true);
       await expect(registry.put('topology', value + value, revision)).rejects.toThrow(/\(422\).*1048576/);
     });
 
@@ -99,7 +99,7 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
       expect(await lease.hold('alive/a', {})).toBe(true);
       expect(proxy.requests.at(-1)?.token).toBe(token);
       proxy.replaceAuthority();
-      await expect.poll(() => registry.get('alive/a').catch(String), PATIENCE).toMatchObject({ value: {} });
+      await expect.poll(() => registry.get('alive/a').catch(String), POLL_TIMEOUT).toMatchObject({ value: {} });
     });
 
     test('waits as long as a throttling server asks, and renews meanwhile', async ({ expect }) => {
@@ -123,7 +123,7 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
       expect(proxy.requests.filter(isCreate)).toHaveLength(3);
       await using lease = await leased(registry, SHORT_MS);
       const first = lease.validUntilMs;
-      await expect.poll(() => lease.validUntilMs, PATIENCE).toBeGreaterThan(first);
+      await expect.poll(() => lease.validUntilMs, POLL_TIMEOUT).toBeGreaterThan(first);
     });
 
     test('ends no lease while its own renewals are throttled too', async ({ expect }) => {
@@ -135,7 +135,7 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
       proxy.tamper = (passing) => void (isRenewal(passing) && Object.assign(passing, { retryAfter: 1 }));
       await sleep(2 * SHORT_MS);
       proxy.tamper = () => {};
-      await expect.poll(() => lease.validUntilMs - monotonicMs(), PATIENCE).toBeGreaterThan(0);
+      await expect.poll(() => lease.validUntilMs - monotonicMs(), POLL_TIMEOUT).toBeGreaterThan(0);
       expect(told).toEqual(['alive/a={}']);
     });
 
@@ -147,7 +147,7 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
       };
       await using lease = await leased(registry, SHORT_MS);
       const first = lease.validUntilMs;
-      await expect.poll(() => lease.validUntilMs, PATIENCE).toBeGreaterThan(first);
+      await expect.poll(() => lease.validUntilMs, POLL_TIMEOUT).toBeGreaterThan(first);
       expect(lease.isLost).toBe(false);
     });
 
@@ -181,9 +181,9 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
       using registry = open('deleted');
       const first = (await registry.put('config', 1, 0)) ?? 0;
       const { told } = follow(registry, '');
-      await expect.poll(() => told, PATIENCE).toEqual(['config=1']);
+      await expect.poll(() => told, POLL_TIMEOUT).toEqual(['config=1']);
       await kubernetes.request('DELETE', `${CONFIG_MAPS}/deleted.config`);
-      await expect.poll(() => told, PATIENCE).toEqual(['config=1', 'config gone']);
+      await expect.poll(() => told, POLL_TIMEOUT).toEqual(['config=1', 'config gone']);
       expect(await registry.put('config', 2, first)).toBeUndefined();
       expect(await registry.put('config', 3, 0)).toBeGreaterThan(first);
       expect(await registry.put('config', 4, first)).toBeUndefined();
@@ -236,7 +236,7 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
       expect([await theirs.hold('coordinator', {}), await mine.hold('coordinator', {})]).toEqual([true, true]);
       await other.put('config', 'theirs', 0);
       await one.put('members/config', 'mine', 0);
-      await expect.poll(() => told.toSorted(), PATIENCE).toEqual(['coordinator={}', 'members/config="mine"']);
+      await expect.poll(() => told.toSorted(), POLL_TIMEOUT).toEqual(['coordinator={}', 'members/config="mine"']);
       expect(await one.list('')).toHaveLength(2);
       await expect(one.put('rebalance', 1, 0)).rejects.toThrow('the ConfigMap two.rebalance is not a record');
       expect(await kubernetes.request('GET', `${LEASES}/two`)).toContain('"two"');
@@ -253,7 +253,7 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
       const rules = chartRules().map((rule) => ({ ...rule, verbs: rule.verbs.filter((verb) => verb !== 'create') }));
       using registry = open('henge', await kubernetes.account('strict', rules));
       // The server learns of a new Role a moment later.
-      await expect.poll(() => registry.list('').catch(String), PATIENCE).toEqual([]);
+      await expect.poll(() => registry.list('').catch(String), POLL_TIMEOUT).toEqual([]);
       await expect(registry.openLease(LONG_MS)).rejects.toThrow(
         'does not let system:serviceaccount:strict:henge create leases (403): bind it to a Role in the namespace ' +
           'strict with the rule { apiGroups: ["coordination.k8s.io"], resources: [leases], verbs: [create] }',
@@ -275,7 +275,7 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
     test.for(['update', 'delete'])('finds ahead of a failover that it may not %s', async (missing, { expect }) => {
       const rules = chartRules().map((rule) => ({ ...rule, verbs: rule.verbs.filter((verb) => verb !== missing) }));
       using registry = open('henge', await kubernetes.account(`no-${missing}`, rules));
-      await expect.poll(() => registry.list('').catch(String), PATIENCE).toEqual([]);
+      await expect.poll(() => registry.list('').catch(String), POLL_TIMEOUT).toEqual([]);
       await registry.put('topology', 1, 0);
       await expect(registry.checkWrite()).rejects.toThrow(`verbs: [${missing}]`);
     });
@@ -315,7 +315,7 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
     const dead = await registry.openLease(SHORT_MS);
     await Promise.all([lease.hold('alive/a', {}), dead.hold('alive/b', {})]);
     const { told } = follow(other, '');
-    await expect.poll(() => told, PATIENCE).toHaveLength(2);
+    await expect.poll(() => told, POLL_TIMEOUT).toHaveLength(2);
 
     await kubernetes.restart(async () => {
       await dead.close();
@@ -324,7 +324,7 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
     });
 
     await registry.put('config', 1, 0);
-    await expect.poll(() => told.slice(2).sort(), PATIENCE).toEqual(['alive/b gone', 'config=1']);
+    await expect.poll(() => told.slice(2).sort(), POLL_TIMEOUT).toEqual(['alive/b gone', 'config=1']);
     expect([lease.isLost, witness.isLost]).toEqual([false, false]);
 
     await using proxy = await KubernetesProxy.start(kubernetes, account);
@@ -335,9 +335,9 @@ describe.runIf(hasKubernetes)('a registry in Kubernetes', () => {
     proxy.tamper = (passing) => void (isWatch(passing) && passing.url.searchParams.set('resourceVersion', '1'));
     const first = (await late.put('config', 1, 0)) ?? 0;
     const { told: heard } = follow(late, '');
-    await expect.poll(() => heard, PATIENCE).toEqual(['config=1']);
+    await expect.poll(() => heard, POLL_TIMEOUT).toEqual(['config=1']);
     await late.put('config', 2, first);
-    await expect.poll(() => heard, PATIENCE).toEqual(['config=1', 'config=2']);
+    await expect.poll(() => heard, POLL_TIMEOUT).toEqual(['config=1', 'config=2']);
   });
 });
 

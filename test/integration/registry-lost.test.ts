@@ -13,7 +13,7 @@ import { isEtcdInstalled } from '../support/etcd.js';
 
 const TIMEOUT_MS = 90_000;
 /** Limits the wait until a second node has its copies. */
-const PATIENCE = { timeout: 30_000, interval: 200 };
+const POLL_TIMEOUT = { timeout: 30_000, interval: 200 };
 const KEYS = 300;
 /** Pause between two reads of all keys, which leaves CPU time for the nodes. */
 const ROUND_PAUSE_MS = 10;
@@ -106,7 +106,9 @@ test('nodes found a new, empty cluster if the registry was lost while all of the
   await a.event('topology');
   const client = await Henge.connect({ seeds: [b.address] });
   expect(await client.get('old')).toBeUndefined();
-  await expect.poll(() => client.set('new', 2, { ack: 'all' }).then(() => 'written', String), PATIENCE).toBe('written');
+  await expect
+    .poll(() => client.set('new', 2, { ack: 'all' }).then(() => 'written', String), POLL_TIMEOUT)
+    .toBe('written');
   await client.close();
 });
 

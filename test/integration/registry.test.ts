@@ -15,7 +15,7 @@ const LONG_MS = 20_000;
 /** The shortest lease that etcd keeps exactly. */
 const SHORT_MS = 2_000;
 /** For conditions that come true when a short lease ends. */
-const PATIENCE = { timeout: 30_000, interval: 20 };
+const POLL_TIMEOUT = { timeout: 30_000, interval: 20 };
 
 /** Creates a new registry for each test. */
 interface Ground {
@@ -61,7 +61,7 @@ const TERRAINS: readonly Terrain[] = [
   {
     name: 'in a folder',
     isHere: true,
-    fatalTtlMs: 20 * PATIENCE.timeout,
+    fatalTtlMs: 20 * POLL_TIMEOUT.timeout,
     lay: async () => {
       const folder = await mkdtemp(join(tmpdir(), 'henge-registry-'));
       let count = 0;
@@ -183,11 +183,11 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
     test('reports existing and new records, each version once', async () => {
       const first = (await registry.put('members/a', 1, 0)) ?? 0;
       const { told } = follow(other, 'members/');
-      await expect.poll(() => told, PATIENCE).toEqual(['members/a=1']);
+      await expect.poll(() => told, POLL_TIMEOUT).toEqual(['members/a=1']);
       await registry.put('topology', 'of no concern', 0);
       await registry.put('members/b', 2, 0);
       await registry.put('members/a', 3, first);
-      await expect.poll(() => told.toSorted(), PATIENCE).toEqual(['members/a=1', 'members/a=3', 'members/b=2']);
+      await expect.poll(() => told.toSorted(), POLL_TIMEOUT).toEqual(['members/a=1', 'members/a=3', 'members/b=2']);
     });
 
     test('reports the end of a leased record, and the next one with a higher revision', async () => {
@@ -195,9 +195,9 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
       for (const number of [1, 2]) {
         const lease = await registry.openLease(LONG_MS);
         await lease.hold('alive/a', { number } as object);
-        await expect.poll(() => told.at(-1), PATIENCE).toBe(`alive/a={"number":${number}}`);
+        await expect.poll(() => told.at(-1), POLL_TIMEOUT).toBe(`alive/a={"number":${number}}`);
         await lease.close();
-        await expect.poll(() => told.at(-1), PATIENCE).toBe('alive/a gone');
+        await expect.poll(() => told.at(-1), POLL_TIMEOUT).toBe('alive/a gone');
       }
       expect(told).toHaveLength(4);
       const [first, end, second] = revisions;
@@ -210,7 +210,7 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
       const control = follow(registry, '');
       other.close();
       await registry.put('config', 1, 0);
-      await expect.poll(() => control.told, PATIENCE).toEqual(['config=1']);
+      await expect.poll(() => control.told, POLL_TIMEOUT).toEqual(['config=1']);
       expect(told).toEqual([]);
     });
   });
@@ -255,14 +255,14 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
       const old = await registry.openLease(3 * SHORT_MS);
       await old.hold('alive/a', { incarnation: 'x' });
       await old.hold('coordinator', {});
-      await expect.poll(() => told, PATIENCE).toEqual(['alive/a={"incarnation":"x"}']);
+      await expect.poll(() => told, POLL_TIMEOUT).toEqual(['alive/a={"incarnation":"x"}']);
 
       const next = await other.openLease(LONG_MS);
       expect(await next.hold('alive/a', { incarnation: 'y' })).toBe(false);
       expect(await next.hold('alive/a', { incarnation: 'x', pid: 2 } as object)).toBe(true);
       expect(next.heldRevision('alive/a')).toBeGreaterThan(old.heldRevision('alive/a') ?? 0);
-      await expect.poll(() => told, PATIENCE).toHaveLength(2);
-      await expect.poll(() => old.isLost, PATIENCE).toBe(true);
+      await expect.poll(() => told, POLL_TIMEOUT).toHaveLength(2);
+      await expect.poll(() => old.isLost, POLL_TIMEOUT).toBe(true);
       await old.lost;
       expect(await other.get('coordinator')).toBeUndefined();
       expect(told).toEqual(['alive/a={"incarnation":"x"}', 'alive/a={"incarnation":"x","pid":2}']);
@@ -280,7 +280,7 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
       await lease.hold('alive/a', {});
       const first = lease.validUntilMs;
       expect(first).toBeLessThanOrEqual(monotonicMs() + SHORT_MS);
-      await expect.poll(() => lease.validUntilMs, PATIENCE).toBeGreaterThan(first + 1.5 * SHORT_MS);
+      await expect.poll(() => lease.validUntilMs, POLL_TIMEOUT).toBeGreaterThan(first + 1.5 * SHORT_MS);
       expect(lease.validUntilMs).toBeLessThanOrEqual(monotonicMs() + SHORT_MS);
       expect(lease.isLost).toBe(false);
       expect(await other.get('alive/a')).toBeDefined();
@@ -305,7 +305,7 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
       const lease = await registry.openLease(LONG_MS);
       await lease.hold('coordinator', {});
       await lease.close();
-      await expect.poll(() => other.get('coordinator'), PATIENCE).toBeUndefined();
+      await expect.poll(() => other.get('coordinator'), POLL_TIMEOUT).toBeUndefined();
       expect(lease.isLost).toBe(false);
     });
   });
@@ -314,9 +314,9 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
     test('releases the records of a killed process', async () => {
       const { told } = follow(registry, 'alive/');
       await using holder = await Holder.start({ location, key: 'alive/a', value: {}, ttlMs: fatalTtlMs });
-      await expect.poll(() => told, PATIENCE).toEqual(['alive/a={}']);
+      await expect.poll(() => told, POLL_TIMEOUT).toEqual(['alive/a={}']);
       holder.signal('SIGKILL');
-      await expect.poll(() => told, PATIENCE).toEqual(['alive/a={}', 'alive/a gone']);
+      await expect.poll(() => told, POLL_TIMEOUT).toEqual(['alive/a={}', 'alive/a gone']);
       const lease = await other.openLease(LONG_MS);
       expect(await lease.hold('alive/a', {})).toBe(true);
     });
@@ -327,13 +327,13 @@ describe.each(TERRAINS.filter(({ isHere }) => isHere))('a registry $name', ({ la
       const successor = await other.openLease(LONG_MS);
       holder.signal('SIGSTOP');
       expect(await successor.hold('coordinator', {})).toBe(false);
-      await expect.poll(() => successor.hold('coordinator', {}), PATIENCE).toBe(true);
+      await expect.poll(() => successor.hold('coordinator', {}), POLL_TIMEOUT).toBe(true);
       const takenMs = monotonicMs();
       expect(successor.heldRevision('coordinator')).toBeGreaterThan(token);
 
       expect(holder.loss).toBeUndefined();
       holder.signal('SIGCONT');
-      await expect.poll(() => holder.loss, PATIENCE).toBeDefined();
+      await expect.poll(() => holder.loss, POLL_TIMEOUT).toBeDefined();
       expect(holder.loss?.validUntilMs).toBeLessThanOrEqual(takenMs);
       await sleep(SHORT_MS / 2);
       expect((await registry.get('coordinator'))?.revision).toBe(successor.heldRevision('coordinator'));

@@ -7,7 +7,7 @@ import { message, take } from '../support/channels.js';
 import { LATER_RELEASES, TODAY } from '../support/releases/builds.js';
 import { MixedCluster } from '../support/releases/mixed-cluster.js';
 
-const PATIENCE = { timeout: 60_000 };
+const POLL_TIMEOUT = { timeout: 60_000 };
 const HELD_MS = 20;
 
 /** Clients that take one lock again and again. */
@@ -27,7 +27,7 @@ class Contest {
   /** Resolves when each client has had the lock once more. */
   async goesOn(): Promise<void> {
     this.#served.clear();
-    await expect.poll(() => [this.#served.size, this.faults], PATIENCE).toEqual([this.#running.length, []]);
+    await expect.poll(() => [this.#served.size, this.faults], POLL_TIMEOUT).toEqual([this.#running.length, []]);
   }
 
   async stop(): Promise<void> {
@@ -97,7 +97,7 @@ describe.for(LATER_RELEASES)('a cluster of $name', { timeout: 240_000 }, (releas
       const waits: Promise<void>[] = [];
       for (const client of waiters) {
         waits.push(enter(client));
-        await expect.poll(() => holder.lockHolder(name), PATIENCE).toMatchObject({ waiting: waits.length });
+        await expect.poll(() => holder.lockHolder(name), POLL_TIMEOUT).toMatchObject({ waiting: waits.length });
       }
       await lock.release();
       await Promise.all([...waits, enter(holder)]);
@@ -116,7 +116,7 @@ describe.for(LATER_RELEASES)('a cluster of $name', { timeout: 240_000 }, (releas
     await using today = await cluster.connect(TODAY);
     await today.clear();
     for (const client of [old, today]) {
-      await expect.poll(() => client.lockHolder('job'), PATIENCE).toMatchObject({ token: lock.token });
+      await expect.poll(() => client.lockHolder('job'), POLL_TIMEOUT).toMatchObject({ token: lock.token });
     }
     expect(await lock.release()).toBe(true);
     expect(await today.withLock('job', ({ token }) => token > lock.token)).toBe(true);

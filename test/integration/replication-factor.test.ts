@@ -10,7 +10,7 @@ import { MixedCluster } from '../support/releases/mixed-cluster.js';
 import { SteadyLoad } from '../support/steady-load.js';
 
 const TIMEOUT_MS = 90_000;
-const PATIENT = { timeout: 30_000, interval: 100 };
+const LONG_TIMEOUT = { timeout: 30_000, interval: 100 };
 const LOAD_KEYS = Array.from({ length: 200 }, (_, index) => `load-${index}`);
 /** A third of the items share one slot. */
 const ITEMS = Array.from({ length: 6_000 }, (_, index) => (index % 3 === 0 ? `{large}${index}` : `item-${index}`));
@@ -42,7 +42,7 @@ function holdsCopies(client: Henge, copies: number): Promise<void> {
     const sum = (field: string): number => nodes.reduce((total, node) => total + (node[field] as number), 0);
     expect([sum('slots') + sum('copySlots'), sum('joiningSlots')]).toEqual([copies * 16_384, 0]);
     expect(sum('items')).toBeGreaterThanOrEqual(copies * ITEMS.length);
-  }, PATIENT);
+  }, LONG_TIMEOUT);
 }
 
 describe('a cluster that began with one copy', { timeout: TIMEOUT_MS }, () => {
@@ -84,7 +84,7 @@ describe('a cluster that began with one copy', { timeout: TIMEOUT_MS }, () => {
     await henge('rebalance', 'pause');
     const waiting = henge('rf', '3');
     const paused = { state: 'paused', rf: 1, nextRf: 2, rfWanted: 3, slotsTotal: 16_384 };
-    await vi.waitFor(async () => expect(await progress()).toMatchObject(paused), PATIENT);
+    await vi.waitFor(async () => expect(await progress()).toMatchObject(paused), LONG_TIMEOUT);
     expect((await henge('rebalance', 'status')).stdout).toContain('factor goes from 1 to 2, then to 3');
     expect((await henge('rebalance', 'cancel', '--watch')).status).toBe(0);
     expect(await waiting).toMatchObject({ status: 1, stderr: expect.stringContaining('cancelled') });
@@ -138,7 +138,7 @@ describe('a member that dies during a change', { tags: ['slow'], timeout: TIMEOU
     await fill(client);
     await henge('rebalance', 'rate', '20kb');
     await begin(cluster, henge);
-    await vi.waitFor(async () => expect((await progress()).slotsDone).toBeGreaterThan(100), PATIENT);
+    await vi.waitFor(async () => expect((await progress()).slotsDone).toBeGreaterThan(100), LONG_TIMEOUT);
     cluster.node('c').killAll();
     await cluster.topology('a', ({ away }) => String(away) === 'c');
     await henge('rebalance', 'rate', '0');
@@ -147,7 +147,7 @@ describe('a member that dies during a change', { tags: ['slow'], timeout: TIMEOU
     await fill(client);
     expect(await progress()).toMatchObject({ state: 'moving', isCancelled: false });
     await cluster.startNode('c');
-    await vi.waitFor(async () => expect((await progress()).state).toBe('idle'), PATIENT);
+    await vi.waitFor(async () => expect((await progress()).state).toBe('idle'), LONG_TIMEOUT);
     expect(await missing(client)).toEqual([]);
   });
 });

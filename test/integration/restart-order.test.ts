@@ -8,7 +8,7 @@ import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import { TestCluster } from '../support/cluster.js';
 
-const PATIENCE = { timeout: 40_000, interval: 300 };
+const POLL_TIMEOUT = { timeout: 40_000, interval: 300 };
 const LONG = { timeout: 150_000 };
 const COUNT = 1_000;
 const keysOf = (kind: string): string[] => Array.from({ length: COUNT }, (_, at) => `${kind}:${at}`);
@@ -71,13 +71,13 @@ test(
     const { status, stderr } = await nodes.status();
     expect(status).toBe(1);
     expect(stderr).toContain('hides older items');
-    await expect.poll(() => nodes.cluster.node('a').metric('henge_hidden_slots'), PATIENCE).toBeGreaterThan(0);
+    await expect.poll(() => nodes.cluster.node('a').metric('henge_hidden_slots'), POLL_TIMEOUT).toBeGreaterThan(0);
     expect(await nodes.cluster.node('a').metric('henge_in_sync')).toBe(0);
 
     await nodes.start('b');
-    await expect.poll(nodes.status, PATIENCE).toMatchObject({ status: 0 });
-    await expect.poll(() => nodes.cluster.node('a').metric('henge_in_sync'), PATIENCE).toBe(1);
-    await expect.poll(nodes.read, PATIENCE).toEqual(EVERYTHING);
+    await expect.poll(nodes.status, POLL_TIMEOUT).toMatchObject({ status: 0 });
+    await expect.poll(() => nodes.cluster.node('a').metric('henge_in_sync'), POLL_TIMEOUT).toBe(1);
+    await expect.poll(nodes.read, POLL_TIMEOUT).toEqual(EVERYTHING);
   },
 );
 
@@ -89,7 +89,7 @@ test.each([
   for (const name of names.slice(1)) nodes.loseArena(name);
   await nodes.start(names);
   expect(await nodes.read()).toEqual(NOTHING);
-  await expect.poll(nodes.status, PATIENCE).toMatchObject({ status: 0 });
+  await expect.poll(nodes.status, POLL_TIMEOUT).toMatchObject({ status: 0 });
   expect(await nodes.read()).toEqual(NOTHING);
-  await expect.poll(() => nodes.cluster.node('a').metric('henge_items'), PATIENCE).toBe(0);
+  await expect.poll(() => nodes.cluster.node('a').metric('henge_items'), POLL_TIMEOUT).toBe(0);
 });

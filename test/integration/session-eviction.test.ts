@@ -8,14 +8,14 @@ import { expressApp, FORMER_FASTIFY, FRAMEWORKS, fastifyApp, HOUR_MS } from '../
 import { type Site, Visitor } from '../support/web.js';
 
 /** Generous, for a busy machine. */
-const PATIENT = { deadlineMs: 20_000 };
+const LONG_TIMEOUT = { deadlineMs: 20_000 };
 const SMALL = ['--memory=16mb', '--max-value=256kb', '--workers=1'];
 const TEXT = 'a'.repeat(4_000);
 /** About this many sessions with TEXT fill the protected share of a small node. */
 const SHARE = 1_000;
 
 const storeOn = (henge: Henge, options?: SessionStoreOptions) =>
-  new HengeSessionStore(henge, { ...PATIENT, ...options });
+  new HengeSessionStore(henge, { ...LONG_TIMEOUT, ...options });
 let visits = 0;
 
 async function flood(store: HengeSessionStore, count: number, comeBack = false): Promise<void> {
@@ -48,7 +48,7 @@ const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
 
 it('keeps new and renewed sessions on a full node, which evicts unprotected ones', async () => {
   await using cluster = await TestCluster.start('a', ...SMALL);
-  await using henge = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
+  await using henge = await Henge.connect({ seeds: cluster.seeds, ...LONG_TIMEOUT });
   await using byExpress = await expressApp(storeOn(henge, { touchAfter: 0 }));
   await using byFastify = await fastifyApp(storeOn(henge));
   await using unprotected = await expressApp(storeOn(henge, { touchAfter: 0, protect: false }));
@@ -70,7 +70,7 @@ it.each(['a', 'abc'])(
   async (names) => {
     await using cluster = await TestCluster.start(names, ...SMALL);
     if (names.length > 1) await cluster.isInSync();
-    await using henge = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
+    await using henge = await Henge.connect({ seeds: cluster.seeds, ...LONG_TIMEOUT });
     // Without renewals, only a load shows that a session is in use.
     await using byExpress = await expressApp(storeOn(henge));
     await using byFastify = await fastifyApp(storeOn(henge), { settings: { rolling: false } });
@@ -99,7 +99,7 @@ it.each(['a', 'abc'])(
 
 it('spends no protection on empty sessions, nor under a flood on the tombstones of missing or empty ones', async () => {
   await using cluster = await TestCluster.start('a', '--max-protected=20kb');
-  await using henge = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
+  await using henge = await Henge.connect({ seeds: cluster.seeds, ...LONG_TIMEOUT });
   const store = storeOn(henge);
   const protectedBytes = async () => (await henge.stats('a')).protectedBytes;
   await store.set('empty', { cookie: {} });
@@ -117,7 +117,7 @@ it('spends no protection on empty sessions, nor under a flood on the tombstones 
 describe.each([...FRAMEWORKS, FORMER_FASTIFY])('%s, under a flood of visitors who come back', (_name, start) => {
   it('keeps idle logins, also if their sessions grow, and leaves room for locks', async () => {
     await using cluster = await TestCluster.start('a', ...SMALL);
-    await using henge = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
+    await using henge = await Henge.connect({ seeds: cluster.seeds, ...LONG_TIMEOUT });
     const store = storeOn(henge);
     await using site = await start(store);
     for (let done = 0; done < 1.5 * SHARE; done += 50) {
@@ -135,7 +135,7 @@ describe.each([...FRAMEWORKS, FORMER_FASTIFY])('%s, under a flood of visitors wh
 
   it('keeps logins, active users and logouts without any protected room', async () => {
     await using cluster = await TestCluster.start('a', ...SMALL);
-    await using henge = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
+    await using henge = await Henge.connect({ seeds: cluster.seeds, ...LONG_TIMEOUT });
     const store = storeOn(henge);
     await using site = await start(store, { pause });
     const users = [await logIn(site, '/login/ada')];

@@ -20,12 +20,12 @@ import { expressApp, FORMER_FASTIFY, FRAMEWORKS, HOUR_MS } from '../support/sess
 import { Visitor } from '../support/web.js';
 
 /** Generous, for a busy machine. */
-const PATIENT = { deadlineMs: 20_000 };
+const LONG_TIMEOUT = { deadlineMs: 20_000 };
 const WITH_STORE = RELEASES.filter((release) => !PLAIN_RELEASES.includes(release));
 
 it.for(RELEASES)('stores sessions on nodes of $name, and warns if they cannot protect', async (release) => {
   await using cluster = await MixedCluster.start(release, 'a', { hasUsers: false });
-  const store = new HengeSessionStore(cluster.node('a').address, PATIENT);
+  const store = new HengeSessionStore(cluster.node('a').address, LONG_TIMEOUT);
   const warning = release.name === '82fccb06' ? once(process, 'warning') : undefined;
 
   await store.set('id', { user: 'ada' });
@@ -60,9 +60,9 @@ it.for(LATER_RELEASES)('renews sessions beside a node of $name, directly and thr
     await using henge = await cluster.connect(TODAY, options);
     const ids = Array.from({ length: 20 }, (_, n) => `${way}${n}`);
     // A store that has met a node of 0.3.0 or older tries no further touch for some time.
-    for (const id of ids) await renew(new HengeSessionStore(henge, PATIENT), id);
+    for (const id of ids) await renew(new HengeSessionStore(henge, LONG_TIMEOUT), id);
 
-    const store = new HengeSessionStore(henge, PATIENT);
+    const store = new HengeSessionStore(henge, LONG_TIMEOUT);
     for (const id of ids) expect(hoursLeft(await store.get(id))).toBeCloseTo(1, 1);
     const texts = await henge.getMany<string>(ids.map((id) => `session:${id}`));
     const areWritten = new Set(texts.map((text) => hoursLeft(JSON.parse(String(text))) > 0.75));
@@ -75,8 +75,8 @@ it.for(LATER_RELEASES)('renews sessions beside a node of $name, directly and thr
 
 it.for(WITH_STORE)('renews a session with a client of $name', async (release) => {
   await using cluster = await TestCluster.start('a');
-  await using henge = await release.Henge.connect({ seeds: cluster.seeds, ...PATIENT });
-  const store = new HengeSessionStore(henge, PATIENT);
+  await using henge = await release.Henge.connect({ seeds: cluster.seeds, ...LONG_TIMEOUT });
+  const store = new HengeSessionStore(henge, LONG_TIMEOUT);
 
   await renew(store, 'id');
 
@@ -89,11 +89,11 @@ describe.each(WITH_STORE)('beside the store of $name', (release) => {
 
   beforeAll(async () => {
     const cluster = await TestCluster.start('a');
-    const henge = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
+    const henge = await Henge.connect({ seeds: cluster.seeds, ...LONG_TIMEOUT });
     const path = join(release.main, '../../../dist-client/session.cjs');
     const Released: typeof HengeSessionStore = createRequire(import.meta.url)(path).HengeSessionStore;
-    released = () => new Released(henge, PATIENT);
-    today = () => new HengeSessionStore(henge, PATIENT);
+    released = () => new Released(henge, LONG_TIMEOUT);
+    today = () => new HengeSessionStore(henge, LONG_TIMEOUT);
     return async () => {
       await henge.close();
       await cluster[Symbol.asyncDispose]();

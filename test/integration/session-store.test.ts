@@ -14,13 +14,13 @@ import { expressApp, FORMER_FASTIFY, FRAMEWORKS, fastifyApp, HOUR_MS } from '../
 import { Visitor } from '../support/web.js';
 
 /** Generous, for a busy machine. */
-const PATIENT = { deadlineMs: 20_000 };
+const LONG_TIMEOUT = { deadlineMs: 20_000 };
 
 const cookieFor = (ms: number) => ({ originalMaxAge: ms, expires: new Date(Date.now() + ms) });
 const pass = (ms: number) => vi.setSystemTime(Date.now() + ms);
 
 const storeOn = (keys: Keyspace, options?: SessionStoreOptions) =>
-  new HengeSessionStore(keys, { ...PATIENT, ...options });
+  new HengeSessionStore(keys, { ...LONG_TIMEOUT, ...options });
 
 /** One node with the default replication factor, which refuses `quorum`. */
 let single: TestCluster;
@@ -30,8 +30,8 @@ let other: Henge;
 
 beforeAll(async () => {
   single = await TestCluster.start('a', '--memory=16mb', '--max-value=256kb');
-  henge = await Henge.connect({ seeds: single.seeds, ...PATIENT });
-  other = await Henge.connect({ seeds: single.seeds, near: true, ...PATIENT });
+  henge = await Henge.connect({ seeds: single.seeds, ...LONG_TIMEOUT });
+  other = await Henge.connect({ seeds: single.seeds, near: true, ...LONG_TIMEOUT });
 });
 
 afterAll(async () => {
@@ -300,7 +300,7 @@ describe('a request that loaded its session earlier', () => {
 it('keeps every login and every logout when a node is killed, and fails no request', async () => {
   await using cluster = await TestCluster.start('abc');
   await cluster.isInSync();
-  await using client = await Henge.connect({ seeds: cluster.seeds, ...PATIENT });
+  await using client = await Henge.connect({ seeds: cluster.seeds, ...LONG_TIMEOUT });
   // A namespace, which has no `topology`.
   const store = storeOn(client.namespace('shop'));
   await using byExpress = await expressApp(store);
@@ -383,7 +383,7 @@ describe('the store', () => {
   it('finishes the calls that are under way before it closes', async () => {
     const reader = storeOn(henge, { name: 'closing' });
     for (const id of ['destroyed', 'touched']) await reader.set(id, { cookie: cookieFor(HOUR_MS) });
-    const store = new HengeSessionStore({ seeds: single.seeds, ...PATIENT }, { name: 'closing', ...PATIENT });
+    const store = new HengeSessionStore({ seeds: single.seeds, ...LONG_TIMEOUT }, { name: 'closing', ...LONG_TIMEOUT });
 
     void store.destroy('destroyed');
     void store.touch('touched', { cookie: cookieFor(2 * HOUR_MS) });

@@ -11,7 +11,7 @@ const SETTINGS = [
   'insecure: true',
   'registry: dir:/var/lib/henge/own-registry',
 ].join('\\n');
-const PATIENCE = { timeout: 30_000, interval: 100 };
+const POLL_TIMEOUT = { timeout: 30_000, interval: 100 };
 
 test.skipIf(!maySystemd || !mayPartition)(
   'a node under systemd keeps its data when its daemon is killed, and stops when asked to',
@@ -22,7 +22,7 @@ test.skipIf(!maySystemd || !mayPartition)(
     systemd.run(
       'cp /opt/henge/deploy/henge.service /etc/systemd/system; systemctl daemon-reload; systemctl start henge',
     );
-    await expect.poll(() => systemd.run('henge set key value'), PATIENCE).toBe('stored');
+    await expect.poll(() => systemd.run('henge set key value'), POLL_TIMEOUT).toBe('stored');
     // The unit does not override the settings of the file.
     expect(systemd.run('ls /var/lib/henge')).toBe('own-registry');
 
@@ -30,8 +30,8 @@ test.skipIf(!maySystemd || !mayPartition)(
     const killed = mainPid();
     systemd.run(`kill -KILL ${killed}`);
     expect(systemd.run('henge get key')).toBe('value');
-    await expect.poll(mainPid, PATIENCE).not.toMatch(new RegExp(`^(0|${killed})$`));
-    await expect.poll(() => systemd.run('henge status >/dev/null; echo $?'), PATIENCE).toBe('0');
+    await expect.poll(mainPid, POLL_TIMEOUT).not.toMatch(new RegExp(`^(0|${killed})$`));
+    await expect.poll(() => systemd.run('henge status >/dev/null; echo $?'), POLL_TIMEOUT).toBe('0');
     expect(systemd.run('henge get key')).toBe('value');
     expect(systemd.run('journalctl --unit=henge --output=cat')).toContain('"origin":"adopted"');
 

@@ -7,7 +7,7 @@ import { TestDaemon } from '../support/daemon.js';
 import { noise } from '../support/releases/stock.js';
 
 const LARGE = noise('large', 3 * 2 ** 20);
-const PATIENT = '--deadline=20s';
+const LONG_TIMEOUT = '--deadline=20s';
 
 let node: TestDaemon;
 let cache: Henge;
@@ -27,42 +27,46 @@ beforeAll(async () => {
 describe('the command', () => {
   test('sets tags, shows them, and invalidates only the values that have them', async () => {
     await cache.set('chair', 'kept', { tags: ['furniture'] });
-    expect(await henge('set', 'lamp', 'old', '--tag', 'light', '--tag', 'sale', PATIENT)).toMatchObject({ status: 0 });
-    const shown = JSON.parse((await henge('get', 'lamp', '--json', PATIENT)).stdout);
+    expect(await henge('set', 'lamp', 'old', '--tag', 'light', '--tag', 'sale', LONG_TIMEOUT)).toMatchObject({
+      status: 0,
+    });
+    const shown = JSON.parse((await henge('get', 'lamp', '--json', LONG_TIMEOUT)).stdout);
     expect(shown).toMatchObject({ key: 'lamp', value: 'old', tags: ['light', 'sale'] });
-    const { stdout } = await henge('invalidate', 'sale', 'unused', '--json', PATIENT);
+    const { stdout } = await henge('invalidate', 'sale', 'unused', '--json', LONG_TIMEOUT);
     expect(JSON.parse(stdout)).toEqual({ invalidated: ['sale', 'unused'], staleForMs: 0 });
-    expect(await henge('get', 'lamp', PATIENT)).toMatchObject({ status: 1, stdout: '', stderr: '' });
-    expect(await henge('scan', 'lamp', '--values', PATIENT)).toMatchObject({ status: 0, stdout: '' });
+    expect(await henge('get', 'lamp', LONG_TIMEOUT)).toMatchObject({ status: 1, stdout: '', stderr: '' });
+    expect(await henge('scan', 'lamp', '--values', LONG_TIMEOUT)).toMatchObject({ status: 0, stdout: '' });
     expect(await cache.get('chair')).toBe('kept');
   });
 
   test('makes the values of a namespace stale, and leaves the same tag elsewhere alone', async () => {
     const shop = cache.namespace('shop').namespace('eu');
     await cache.set('price', 1, { tags: ['prices'] });
-    await henge('set', 'price', 'two', '--tag=prices', '--namespace=shop:eu', PATIENT);
-    const done = await henge('invalidate', 'prices', '--stale-for=1h', '--namespace=shop:eu', PATIENT);
+    await henge('set', 'price', 'two', '--tag=prices', '--namespace=shop:eu', LONG_TIMEOUT);
+    const done = await henge('invalidate', 'prices', '--stale-for=1h', '--namespace=shop:eu', LONG_TIMEOUT);
     expect(done).toMatchObject({ status: 0, stdout: 'invalidated\n' });
     expect(await shop.getEntry('price', { stale: true })).toMatchObject({ value: 'two', isStale: true });
-    expect(await henge('get', 'shop:eu:price', PATIENT)).toMatchObject({ status: 1, stdout: '' });
+    expect(await henge('get', 'shop:eu:price', LONG_TIMEOUT)).toMatchObject({ status: 1, stdout: '' });
     expect(await cache.get('price')).toBe(1);
   });
 
   test('refuses a bad tag as wrong usage, and keeps the old value', async () => {
     await cache.set('guarded', 'old');
     const refused = await Promise.all([
-      henge('set', 'guarded', 'new', '--tag', 't'.repeat(70_000), PATIENT),
-      henge('set', 'guarded', 'new', '--tag', '', PATIENT),
-      henge('invalidate', '', PATIENT),
-      henge('invalidate', PATIENT),
+      henge('set', 'guarded', 'new', '--tag', 't'.repeat(70_000), LONG_TIMEOUT),
+      henge('set', 'guarded', 'new', '--tag', '', LONG_TIMEOUT),
+      henge('invalidate', '', LONG_TIMEOUT),
+      henge('invalidate', LONG_TIMEOUT),
     ]);
     for (const each of refused) expect(each).toMatchObject({ status: 2, stderr: expect.stringMatching(/tag/i) });
     expect(await cache.get('guarded')).toBe('old');
   });
 
   test('stores a large value with --large, and prints it whole', async () => {
-    expect(await henge.fed(LARGE, 'set', 'film', '-', '--large', '--tag=films', PATIENT)).toMatchObject({ status: 0 });
-    expect((await henge('get', 'film', PATIENT)).bytes.equals(LARGE)).toBe(true);
+    expect(await henge.fed(LARGE, 'set', 'film', '-', '--large', '--tag=films', LONG_TIMEOUT)).toMatchObject({
+      status: 0,
+    });
+    expect((await henge('get', 'film', LONG_TIMEOUT)).bytes.equals(LARGE)).toBe(true);
   });
 });
 

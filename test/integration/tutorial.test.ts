@@ -14,7 +14,7 @@ import { freePorts } from '../../rig/ports.js';
 
 /** Long enough for the install to build what is out of date. */
 const TIMEOUT_MS = 300_000;
-const PATIENCE = { timeout: 60_000, interval: 100 };
+const POLL_TIMEOUT = { timeout: 60_000, interval: 100 };
 /** The terminal for commands that end by themselves. The others run one program each, until Ctrl-C. */
 const SHELL = '1';
 /** A block of code with the output that follows it, or a link that the reader opens. */
@@ -113,9 +113,9 @@ test('the tutorial works word by word, and prints what it shows', { timeout: TIM
     } else if (terminal !== SHELL) {
       const program = new Terminal(['-c', code], project, env);
       programs.set(terminal, program);
-      await expect.poll(() => squeezed(program.screen), PATIENCE).toMatch(wanted);
+      await expect.poll(() => squeezed(program.screen), POLL_TIMEOUT).toMatch(wanted);
     } else if (code.includes('henge status')) {
-      await expect.poll(async () => squeezed((await shell.type(code)).output), PATIENCE).toMatch(wanted);
+      await expect.poll(async () => squeezed((await shell.type(code)).output), POLL_TIMEOUT).toMatch(wanted);
     } else {
       const { output, status } = await shell.type(code);
       expect({ status, output: squeezed(output) }, code).toEqual({ status: 0, output: expect.stringMatching(wanted) });

@@ -7,7 +7,7 @@ import { readUsage } from '../../src/usage/gather.js';
 import { TestCluster } from '../support/cluster.js';
 import { UsageBooks } from '../support/usage-books.js';
 
-const PATIENT = { timeout: 300_000 };
+const LONG_TIMEOUT = { timeout: 300_000 };
 
 async function start(names: string, memory: string, size: { items: number; scale?: number }) {
   const words = [`--rf=${Math.min(2, names.length)}`, `--memory=${memory}`, '--redis=127.0.0.1:0'];
@@ -35,7 +35,7 @@ test('a full node with 10,000 items', { tags: ['smoke'] }, async () => {
   expect(report).toMatchObject({ isComplete: true, total: { reads: 20_000 }, estimated: { items: false } });
 });
 
-test('a full node with a million items', PATIENT, async () => {
+test('a full node with a million items', LONG_TIMEOUT, async () => {
   const { cache, books } = await start('a', '112mb', { items: 1_000_000 });
   await books.read(100_000);
   // Each worker counts its first reads of every ten minutes exactly.
@@ -49,12 +49,12 @@ test('a full node with a million items', PATIENT, async () => {
 test.for([
   { items: 10_000, memory: '32mb' },
   { items: 1_000_000, memory: '96mb' },
-])('$items items over a join and a failover', PATIENT, async ({ items, memory }) => {
+])('$items items over a join and a failover', LONG_TIMEOUT, async ({ items, memory }) => {
   const { cluster, cache, books } = await start('abc', memory, { items });
   await books.read(10_000);
   await cluster.startNode('d');
   const isJoined = async () => (await cache.topology()).next === undefined && (await cache.stats('d')).slots !== 0;
-  await expect.poll(isJoined, PATIENT).toBe(true);
+  await expect.poll(isJoined, LONG_TIMEOUT).toBe(true);
   await cluster.isInSync();
   await books.read(20_000);
   expect(await books.errorsOf(await readUsage(cache))).toEqual([]);

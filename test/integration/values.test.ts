@@ -118,7 +118,7 @@ describe.for(SIDES)('with $name', ({ connect }) => {
 // The fake answers without a turn of the event loop, so only the thread pool can make a call end later.
 test.for(['deflate', 'brotli'] as const)('%s of a large value leaves the event loop', async (compression) => {
   await using cache = fakeHenge({ compression });
-  const endsInThisTurn = async (call: Promise<unknown>): Promise<boolean> => {
+  const endsInThisIteration = async (call: Promise<unknown>): Promise<boolean> => {
     // A tick that is asked for within a promise's callback runs after all such callbacks.
     const first = await Promise.race([call, new Promise((resolve) => process.nextTick(resolve, 'turn'))]);
     await call;
@@ -127,7 +127,7 @@ test.for(['deflate', 'brotli'] as const)('%s of a large value leaves the event l
   await cache.delete('k');
   const ends: boolean[] = [];
   for (const value of ['a'.repeat(10_000), large('a')]) {
-    ends.push(await endsInThisTurn(cache.set('k', value)), await endsInThisTurn(cache.get('k')));
+    ends.push(await endsInThisIteration(cache.set('k', value)), await endsInThisIteration(cache.get('k')));
   }
   expect(ends).toEqual([true, true, false, false]);
 });

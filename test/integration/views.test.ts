@@ -17,7 +17,7 @@ import type { TestDaemon } from '../support/daemon.js';
 import { TestMachines } from '../support/machines.js';
 import { mayPartition } from '../support/network.js';
 
-const PATIENCE = { timeout: 40_000, interval: 250 };
+const POLL_TIMEOUT = { timeout: 40_000, interval: 250 };
 const SLOW = { timeout: 180_000, tags: ['slow'] };
 /** No lease lapses on a busy machine. The others notice a killed node without it. */
 const LONG_LEASE = '--lease-ttl=1m';
@@ -54,7 +54,7 @@ describe.skipIf(!hasChromium('the views of a cluster that changes'))('a cluster 
     const page = await browser.newPage();
     const textOf = (id: string) => page.locator(id).textContent();
     const isWhole = (copiesMin: number) =>
-      expect.poll(() => viewOf(a), PATIENCE).toMatchObject({ distinctItems: ITEMS, copiesMin, findings: [] });
+      expect.poll(() => viewOf(a), POLL_TIMEOUT).toMatchObject({ distinctItems: ITEMS, copiesMin, findings: [] });
     /** Waits for a state, and fails at a problem on the way. */
     const calmUntil = async (isReached: (view: View) => boolean) => {
       for (let isDone = false; !isDone; await sleep(100)) {
@@ -85,8 +85,8 @@ describe.skipIf(!hasChromium('the views of a cluster that changes'))('a cluster 
     await isWhole(2);
     await page.goto(`${d.http}/`);
     await page.locator('#nodes').getByText('joining', { exact: true }).waitFor();
-    await expect.poll(() => textOf('#summary'), PATIENCE).toContain('2 copies of each item');
-    await expect.poll(() => page.locator('.trouble').allTextContents(), PATIENCE).toEqual(['', '']);
+    await expect.poll(() => textOf('#summary'), POLL_TIMEOUT).toContain('2 copies of each item');
+    await expect.poll(() => page.locator('.trouble').allTextContents(), POLL_TIMEOUT).toEqual(['', '']);
     const [status, top, doctor] = await Promise.all([henge('status'), henge('top', '-n', '1'), henge('doctor')]);
     expect(status).toMatchObject({ status: 0, stdout: expect.stringMatching(/^d .* joining /m) });
     expect(top.stdout).toMatch(/^d +joining .*d joins\n.* of [\d,]+ slots/ms);
@@ -103,13 +103,13 @@ describe.skipIf(!hasChromium('the views of a cluster that changes'))('a cluster 
     await page.goto(`${a.http}/`);
     cluster.node('c').killAll();
     await cluster.topology('a', ({ away }) => String(away) === 'c');
-    await expect.poll(() => textOf('#summary'), PATIENCE).toContain('as few as 1 of 2 copies');
-    await expect.poll(() => textOf('#items'), PATIENCE).toBe('6,000');
-    await expect.poll(() => textOf('#trouble'), PATIENCE).toContain('c does not answer');
+    await expect.poll(() => textOf('#summary'), POLL_TIMEOUT).toContain('as few as 1 of 2 copies');
+    await expect.poll(() => textOf('#items'), POLL_TIMEOUT).toBe('6,000');
+    await expect.poll(() => textOf('#trouble'), POLL_TIMEOUT).toContain('c does not answer');
     expect(await henge('doctor')).toMatchObject({ status: 1, stderr: 'henge: There is a problem.\n' });
 
     await cluster.startNode('c');
-    await expect.poll(async () => (await viewOf(a)).nodes[2]?.condition, PATIENCE).not.toMatch(/away|unreachable/);
+    await expect.poll(async () => (await viewOf(a)).nodes[2]?.condition, POLL_TIMEOUT).not.toMatch(/away|unreachable/);
     await calmUntil(({ copiesMin }) => copiesMin === 2);
     await isWhole(2);
   });
@@ -130,7 +130,7 @@ test('a member that only the daemon or only its client knows of is not called si
 
   // A client without connections learns nothing more.
   for (const name of 'ab') cluster.node(name).killAll();
-  await expect.poll(() => client.metrics().connections, PATIENCE).toBe(0);
+  await expect.poll(() => client.metrics().connections, POLL_TIMEOUT).toBe(0);
   vi.spyOn(client, 'stats').mockRejectedValue(new Error('refused'));
   expect(await silentAt(known.epoch + 9)).toEqual([...'abc']);
 });
@@ -142,7 +142,7 @@ test('a member that is drained while it is asked is not called silent', SLOW, as
   const node = nodeWith(client, await client.topology());
   const drain = async () => {
     await commandFor(cluster.node('a').address)('drain', 'c');
-    await expect.poll(async () => (await client.topology()).members.length, PATIENCE).toBe(2);
+    await expect.poll(async () => (await client.topology()).members.length, POLL_TIMEOUT).toBe(2);
   };
   let drained: Promise<void> | undefined;
   const stats = client.stats.bind(client);
@@ -184,7 +184,7 @@ test.skipIf(!mayPartition)('every view names a cut link, until it is mended', SL
     return (await machines.run(host, `${process.execPath} -e '${script}'`)).text;
   };
   const path = { from: machines.at(hosts.a), to: machines.at(hosts.b) };
-  const SELDOM = { ...PATIENCE, interval: 2_000 };
+  const SELDOM = { ...POLL_TIMEOUT, interval: 2_000 };
   const exitOfStatus = async () => (await henge('status -q')).status;
   await expect.poll(exitOfStatus, SELDOM).toBe(0);
 

@@ -18,7 +18,7 @@ import { World } from './world/world.js';
 const PAGE = readFileSync(new URL('../../docs/concepts/guarantees.md', import.meta.url), 'utf8');
 const DEADLINE_MS = 1_000;
 const STORY_MS_MAX = 200_000;
-const PATIENT = { deadlineMs: 60_000 } as const;
+const LONG_TIMEOUT = { deadlineMs: 60_000 } as const;
 const KEYS = Array.from({ length: SLOTS }, (_, slot) => keyInSlot('key', slot));
 const DEFAULTS: WorldOptions = {
   ...{ nodes: 3, rf: 2, zones: 1, workers: 1, onPartition: 'serve', ttlMs: 3_000, graceMs: 600_000 },
@@ -91,7 +91,7 @@ class Story implements Disposable {
   }
 
   async getAll(): Promise<unknown> {
-    return (await this.call((cache) => cache.getMany(KEYS, PATIENT))).result;
+    return (await this.call((cache) => cache.getMany(KEYS, LONG_TIMEOUT))).result;
   }
 
   /** The nodes with the copies of KEYS[slot], the leader first. */
@@ -127,7 +127,7 @@ describe.for(['folder', 'etcd', "Kubernetes' API"])('with the lease of %s, write
       const { result, tookMs } = await story.call(async (cache) => {
         // A write that was sent to the lost node stays in doubt, so a read finds out first.
         await cache.getMany(KEYS);
-        await Promise.all(KEYS.map((key) => cache.set(key, 'new', { ack: 'quorum', ...PATIENT })));
+        await Promise.all(KEYS.map((key) => cache.set(key, 'new', { ack: 'quorum', ...LONG_TIMEOUT })));
         return cache.failoverMs;
       });
       expect(result).toBe(onPartition === 'fence' ? fencedMs : silentMs);
@@ -316,7 +316,7 @@ it('a read waits for an earlier upload for half its deadline', async () => {
   // Some chunks belong to this node, so the upload cannot end.
   story.world.nodes.find((node) => !story.copiesOf(0).includes(node))?.pause();
   const { result, tookMs } = await story.call((cache) => {
-    return Promise.race([cache.set(KEY, Buffer.alloc(30_000), PATIENT), cache.get(KEY)]);
+    return Promise.race([cache.set(KEY, Buffer.alloc(30_000), LONG_TIMEOUT), cache.get(KEY)]);
   });
   expect(result).toBe('old');
   expect(Math.abs(tookMs - DEADLINE_MS / 2)).toBeLessThan(50);

@@ -31,7 +31,7 @@ import { type RunOptions, type RunResult, simulate } from './run.js';
 import { simulateSlow } from './slow/run.js';
 import { SLOW_SCENES } from './slow/scenes.js';
 import { FELL_BACK, hasLua, RAN_BY_HASH } from './world/script-calls.js';
-import { TOOK_TURNS } from './world/stop-turns.js';
+import { TOOK_TURNS } from './world/stop-permits.js';
 import { STRIKES, type Strike, strikeState } from './world/strikes.js';
 import { TOUCH_APPLIED, TOUCH_REFUSED } from './world/touch-workload.js';
 import { OUTLIVED } from './world/twin-workload.js';

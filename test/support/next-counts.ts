@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { commandFor } from '../../rig/command.js';
 import { Henge, type MissCause } from '../../src/index.js';
 import type { TestCluster } from './cluster.js';
-import { type App, Instance, Origin, PATIENCE } from './next.js';
+import { type App, Instance, Origin, POLL_TIMEOUT } from './next.js';
 import { countsOf, Tally } from './read-counts.js';
 
 /** For each kind of entry: its paths, its keys, and what the origin adds to its name. */
@@ -56,7 +56,7 @@ export function itCountsLikeNext(setup: () => { readonly app: App; readonly clus
     await invalidate({ tag: 'two', profile: 'max' });
     for (const name of ['two', 'two']) await visit(name, 'invalidated');
     expect(tally.counts.hits).toBeGreaterThan(7);
-    await expect.poll(() => countsOf(client, `${namespace}:${prefix}`), PATIENCE).toEqual(tally.counts);
+    await expect.poll(() => countsOf(client, `${namespace}:${prefix}`), POLL_TIMEOUT).toEqual(tally.counts);
   });
 
   it('counts images, and stale data that a render does not use', async () => {
@@ -73,8 +73,8 @@ export function itCountsLikeNext(setup: () => { readonly app: App; readonly clus
     await instance.load('/page/one');
     await instance.idle();
     expect(origin.loads('one-page')).toBe(2);
-    await expect.poll(() => countsOf(client, 'counts:image:'), PATIENCE).toEqual(images.counts);
-    await expect.poll(() => countsOf(client, 'counts:fetch:'), PATIENCE).toEqual({ absent: 1, invalidated: 1 });
+    await expect.poll(() => countsOf(client, 'counts:image:'), POLL_TIMEOUT).toEqual(images.counts);
+    await expect.poll(() => countsOf(client, 'counts:fetch:'), POLL_TIMEOUT).toEqual({ absent: 1, invalidated: 1 });
   });
 
   it('lets the command find a page by its route, as the manual says', async () => {

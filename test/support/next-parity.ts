@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { freeAddress } from '../../rig/ports.js';
-import { type App, Instance, Origin, PATIENCE } from './next.js';
+import { type App, Instance, Origin, POLL_TIMEOUT } from './next.js';
 
 const STEPS = Number(process.env.HENGE_STEPS ?? 80);
 const SEED = Number(process.env.HENGE_SEED ?? 1);
@@ -152,7 +152,7 @@ export function itAgreesWithNext(setup: () => { readonly app: App; readonly seed
       const history = steps.slice(0, index + 1).map((one) => JSON.stringify(one));
       expect(seen, history.join(' ')).toEqual(expected);
       // A render that Next has given up may still be fetching.
-      await vi.waitFor(() => expect(henge.loads, history.join(' ')).toEqual(reference.loads), PATIENCE);
+      await vi.waitFor(() => expect(henge.loads, history.join(' ')).toEqual(reference.loads), POLL_TIMEOUT);
     }
   });
 }

@@ -13,7 +13,7 @@ import { ROOT } from '../../rig/paths.js';
 import { freePort } from '../../rig/ports.js';
 
 const ENV = { ...withoutHenge(), NODE_ENV: 'production', NEXT_TELEMETRY_DISABLED: '1', NO_COLOR: '1' };
-export const PATIENCE = { timeout: 30_000, interval: 50 };
+export const POLL_TIMEOUT = { timeout: 30_000, interval: 50 };
 const run = promisify(execFile);
 
 /** The app in one folder. That lies within the repository, because Turbopack follows no link outside its root. */
@@ -114,7 +114,7 @@ export class Instance implements AsyncDisposable {
     const [words, cwd] =
       app instanceof App ? [[app.command, 'start', '-H', '127.0.0.1'], app.folder] : [['server.js'], app];
     const instance = new Instance(words, cwd, await freePort(), variables);
-    await vi.waitFor(() => instance.text('/edge'), PATIENCE);
+    await vi.waitFor(() => instance.text('/edge'), POLL_TIMEOUT);
     return instance;
   }
 

@@ -5,7 +5,7 @@ import { type ConnectOptions, Henge } from '../../src/client/index.js';
 import type { RegionsStatus } from '../../src/status/regions.js';
 import { TestCluster } from './cluster.js';
 
-export const PATIENT = { timeout: 30_000, interval: 20 };
+export const LONG_TIMEOUT = { timeout: 30_000, interval: 20 };
 
 export class TestRegion implements AsyncDisposable {
   readonly #clients: Henge[] = [];
@@ -63,7 +63,7 @@ export class TestRegion implements AsyncDisposable {
       const key = `${prefix}marker ${++this.#markers}`;
       await this.cache.set(key, 1, { local: true });
       await origin.cache.delete(key);
-      await expect.poll(() => this.cache.getOrSet(key, () => undefined), PATIENT).toBeUndefined();
+      await expect.poll(() => this.cache.getOrSet(key, () => undefined), LONG_TIMEOUT).toBeUndefined();
     }
   }
 
@@ -71,12 +71,12 @@ export class TestRegion implements AsyncDisposable {
   async overflowLog(prefix: string): Promise<void> {
     await this.cache.deleteMany(Array.from({ length: 100 }, (_, at) => `${prefix}${at}`.padEnd(200, '.')));
     const isDropped = ({ followers }: RegionsStatus) => followers.every(({ backlogBytes }) => backlogBytes === null);
-    await expect.poll(() => this.status().then(isDropped), PATIENT).toBe(true);
+    await expect.poll(() => this.status().then(isDropped), LONG_TIMEOUT).toBe(true);
   }
 
   /** Resolves when the first link has had this many gaps. */
   async hasGaps(count: number): Promise<void> {
-    await expect.poll(async () => (await this.status()).follows[0]?.gaps, PATIENT).toBeGreaterThanOrEqual(count);
+    await expect.poll(async () => (await this.status()).follows[0]?.gaps, LONG_TIMEOUT).toBeGreaterThanOrEqual(count);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -4,7 +4,7 @@
  *
  * The client must run in this process, and reach the node only through the proxy: connect it with `options`.
  */
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextIteration, setTimeout as sleep } from 'node:timers/promises';
 import { type Chunk, FaultProxy } from '../../rig/network/proxy.js';
 import { frameBytes, Opcode, type RequestFrame, readRequest, readResponse } from '../../src/protocol/index.js';
 
@@ -18,8 +18,8 @@ export interface Counted<T> {
 }
 
 /** A client that has been idle reads its sockets for two turns before it writes, and the proxy needs one more. */
-const QUIET_TURNS = 6;
-const PATIENCE_MS = 30_000;
+const QUIET_ITERATIONS = 6;
+const TIMEOUT_MS = 30_000;
 
 export class RoundTrips implements Disposable {
   /** The unfinished frame of each connection and direction. */
@@ -47,8 +47,8 @@ export class RoundTrips implements Disposable {
 
   get options() {
     const { address } = this.proxy;
-    const patience = { connectDeadlineMs: PATIENCE_MS, deadlineMs: PATIENCE_MS, suspectAfterMs: PATIENCE_MS };
-    return { seeds: address, addressMap: { [this.nodeAddress]: address }, ...patience };
+    const timeouts = { connectDeadlineMs: TIMEOUT_MS, deadlineMs: TIMEOUT_MS, suspectAfterMs: TIMEOUT_MS };
+    return { seeds: address, addressMap: { [this.nodeAddress]: address }, ...timeouts };
   }
 
   async count<T>(call: () => PromiseLike<T>): Promise<Counted<T>> {
@@ -80,7 +80,7 @@ export class RoundTrips implements Disposable {
     for (let seen = -1; seen !== this.#chunks || this.#owed > 0; ) {
       seen = this.#chunks;
       await sleep(2);
-      for (let turn = 0; turn < QUIET_TURNS; turn++) await nextTurn();
+      for (let iteration = 0; iteration < QUIET_ITERATIONS; iteration++) await nextIteration();
     }
   }
 

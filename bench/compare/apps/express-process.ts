@@ -1,5 +1,5 @@
 /** The app of the part `express`: a product page behind a session and a rate limiter, with five cached reads. */
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import express from 'express';
 import { rateLimit } from 'express-rate-limit';
 import session from 'express-session';
@@ -26,7 +26,7 @@ let misses = 0;
 /** A miss is a key that no side has used, with known tags. The database answers in the next turn of the event loop. */
 function read(kind: string, id: number, tags?: readonly string[]): Promise<Product> {
   const key = random() < missShare ? `${kind}:${id}:${port}:${misses++}` : `${kind}:${id}`;
-  return stores.getOrSet(key, () => nextTurn(productOf(id)), tags);
+  return stores.getOrSet(key, () => nextIteration(productOf(id)), tags);
 }
 
 const app = express();

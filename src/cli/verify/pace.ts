@@ -22,7 +22,7 @@ export class Pace {
   }
 
   /** Resolves when it is the caller's turn: true, or false when there are no more turns. */
-  async turn(): Promise<boolean> {
+  async permit(): Promise<boolean> {
     const now = performance.now();
     this.#dueMs = Math.max(this.#dueMs + this.#intervalMs, now - BEHIND_MS_MAX);
     const waitMs = this.#dueMs - now;

@@ -65,13 +65,13 @@ export async function runVerification(parts: Parts): Promise<RunFacts> {
     unlessHung(Promise.all(writers.map(work)), findings, options.deadline + SILENCE_MS_MAX);
   try {
     show?.('writing all keys', watch);
-    let isResponsive = await all((each) => each.fill(() => pace.turn()));
+    let isResponsive = await all((each) => each.fill(() => pace.permit()));
     show?.('', watch);
     const end = setTimeout(() => abort.abort(), Math.min(options.duration ?? TIMER_MS_MAX, TIMER_MS_MAX));
-    isResponsive &&= await all((each) => each.run(() => pace.turn()));
+    isResponsive &&= await all((each) => each.run(() => pace.permit()));
     clearTimeout(end);
     show?.('reading all keys', watch);
-    isResponsive &&= await all((each) => each.check(() => finalPace.turn()));
+    isResponsive &&= await all((each) => each.check(() => finalPace.permit()));
     if (!isResponsive) findings.unread = options.keys;
     findings.waits.roll(watch.hasChanged());
     return {
@@ -96,7 +96,7 @@ function sharesOf(prefix: string, { keys, writers }: VerifyOptions, shape: Shape
 }
 
 /** Resolves to false if no call has ended for so long that one must hang. That counts as one more failure. */
-async function unlessHung(work: Promise<unknown>, findings: Findings, patienceMs: number): Promise<boolean> {
+async function unlessHung(work: Promise<unknown>, findings: Findings, timeoutMs: number): Promise<boolean> {
   let operations = findings.operations;
   let endedAtMs = performance.now();
   let watchdog: NodeJS.Timeout | undefined;
@@ -104,7 +104,7 @@ async function unlessHung(work: Promise<unknown>, findings: Findings, patienceMs
     watchdog = setInterval(() => {
       if (findings.operations !== operations) endedAtMs = performance.now();
       operations = findings.operations;
-      if (performance.now() - endedAtMs > patienceMs) resolve(false);
+      if (performance.now() - endedAtMs > timeoutMs) resolve(false);
     }, WINDOW_MS);
   });
   try {

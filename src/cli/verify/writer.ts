@@ -37,7 +37,7 @@ export interface WriterWorld {
 }
 
 /** Resolves when the next call is due; to false if there is none. */
-export type Turn = () => Promise<boolean>;
+export type AwaitPermit = () => Promise<boolean>;
 
 /** Reads of a wrong value before it counts as lost. They take half a second, far longer than any replica may lag. */
 const LOOKS = 5;
@@ -83,16 +83,16 @@ export class Writer {
   }
 
   /** Writes every key once, as long as there are turns. */
-  async fill(turn: Turn): Promise<void> {
+  async fill(permit: AwaitPermit): Promise<void> {
     for (const key of this.#keys) {
-      if (!(await turn())) return;
+      if (!(await permit())) return;
       await this.#change(key);
     }
   }
 
   /** Writes and reads keys at random, as long as there are turns. */
-  async run(turn: Turn): Promise<void> {
-    while (await turn()) {
+  async run(permit: AwaitPermit): Promise<void> {
+    while (await permit()) {
       const key = this.#keys[Math.floor(this.world.random() * this.#keys.length)] as OwnKey;
       const isResting = key.history.isFull || this.world.now() < key.restsUntilMs;
       if (this.world.random() < 0.5 || isResting) {
@@ -100,16 +100,16 @@ export class Writer {
         continue;
       }
       await this.#change(key);
-      if (!(await turn())) return;
+      if (!(await permit())) return;
       await this.#look(key);
     }
   }
 
   /** Reads every key a last time. */
-  async check(turn: Turn): Promise<void> {
+  async check(permit: AwaitPermit): Promise<void> {
     let [unread, inRow] = [0, 0];
     for (const key of this.#keys) {
-      await turn();
+      await permit();
       const isRead = inRow < UNREAD_IN_ROW_MAX && (await this.#lookPatiently(key, unread === 0 ? LOOKS : 1));
       inRow = isRead ? 0 : inRow + 1;
       if (!isRead) unread++;

@@ -4,17 +4,17 @@
  * (deadlines.ts).
  */
 
-import { setTimeout, turns } from './timers.js';
+import { eventLoop, setTimeout } from './timers.js';
 
 /**
  * Rejects in a later turn of the event loop. If errors came at once, a caller that retries in a loop would block the
  * event loop, and the client could never reconnect.
  */
 export const rejectLater = (error: Error): Promise<never> =>
-  new Promise((_, reject) => turns.setImmediate(reject, error));
+  new Promise((_, reject) => eventLoop.setImmediate(reject, error));
 
 /** Runs when the sockets have been polled. The first turn may be past its poll already. */
-export const afterReading = (run: () => void): void => turns.setImmediate(() => turns.setImmediate(run));
+export const afterReading = (run: () => void): void => eventLoop.setImmediate(() => eventLoop.setImmediate(run));
 
 /** Longest time that counts between two ticks. They are 10 ms apart, and some more in a busy process. */
 const TICK_MS_MAX = 15;

@@ -11,7 +11,7 @@
  */
 
 import { SteadyClock } from './clock.js';
-import { clearTimeout, setTimeout, turns } from './timers.js';
+import { clearTimeout, eventLoop, setTimeout } from './timers.js';
 
 /** Pause between checks of the deadlines, and so their precision. */
 export const SWEEP_MS = 10;
@@ -20,7 +20,7 @@ export const SILENT_MS_MIN = 250;
 /** A timer that is later than this was blocked. */
 const JITTER_MS_MAX = 10;
 /** A longer turn is a pause, in which a failover may have happened. */
-const USUAL_TURN_MS_MAX = 500;
+const USUAL_ITERATION_MS_MAX = 500;
 /** Enough to connect to a cluster, or to read some hundred megabytes. */
 export const GRACE_MS_MAX = 500;
 
@@ -44,9 +44,9 @@ export class Deadlines {
   /** The sockets were polled after this time. No later deadline is overdue. */
   polledAt = 0;
   /** Number of checks that came late, because a turn of the event loop was slow. */
-  slowTurns = 0;
+  slowIterations = 0;
   /** How long the turn before this sweep took; 0 unless it was slow. */
-  slowTurnMs = 0;
+  slowIterationMs = 0;
   /** The blocks whose grace periods may not have ended. */
   #blocks: readonly Block[] = [];
   /** Deadlines up to this time have had their grace period, or are those of requests that were made in one. */
@@ -102,7 +102,7 @@ export class Deadlines {
 
   /** The age of the last poll, beyond the time that a turn of this event loop takes anyway. */
   get unreadMs(): number {
-    return this.now() - this.polledAt - Math.min(this.#lateMs, USUAL_TURN_MS_MAX);
+    return this.now() - this.polledAt - Math.min(this.#lateMs, USUAL_ITERATION_MS_MAX);
   }
 
   /** This process may still be catching up on a block, so a timeout says nothing about a node that responds. */
@@ -114,7 +114,7 @@ export class Deadlines {
     const nowMs = this.now();
     const lateMs = nowMs - this.#tickedAt - SWEEP_MS;
     if (lateMs > JITTER_MS_MAX) {
-      this.slowTurns++;
+      this.slowIterations++;
       this.#behindUntil = Math.max(this.#behindUntil, nowMs + lateMs);
       this.#noteBlock(nowMs);
     }
@@ -122,7 +122,7 @@ export class Deadlines {
     this.steady.tick(true);
     // A timer that began after the poll would miss every other slow turn.
     this.#timer?.refresh();
-    turns.setImmediate(this.#afterPoll, nowMs, lateMs);
+    eventLoop.setImmediate(this.#afterPoll, nowMs, lateMs);
   };
 
   readonly #afterPoll = (polledAt: number, lateMs: number): void => {
@@ -130,8 +130,8 @@ export class Deadlines {
     this.polledAt = polledAt;
     this.#lateMs = lateMs;
     this.#sweptAt = this.now();
-    const turnMs = Math.max(lateMs, this.#sweptAt - polledAt);
-    this.slowTurnMs = turnMs > JITTER_MS_MAX ? turnMs : 0;
+    const iterationMs = Math.max(lateMs, this.#sweptAt - polledAt);
+    this.slowIterationMs = iterationMs > JITTER_MS_MAX ? iterationMs : 0;
     if (!this.sweep()) this.stop();
   };
 

@@ -87,12 +87,14 @@ function realNextTick(): Defer {
 
 function realSetImmediate(): Defer {
   const setImmediate = originalOf(timers.setImmediate, 'setImmediate');
-  const nextTurn = isReplaced(setImmediate, 'setImmediate') ? methodOf(scheduler, 'yield') : undefined;
-  return nextTurn === undefined ? setImmediate : (run, ...values) => void nextTurn().then(() => run(...values));
+  const nextIteration = isReplaced(setImmediate, 'setImmediate') ? methodOf(scheduler, 'yield') : undefined;
+  return nextIteration === undefined
+    ? setImmediate
+    : (run, ...values) => void nextIteration().then(() => run(...values));
 }
 
 /** Turns of the event loop. The simulator replaces them. */
-export const turns = { nextTick: realNextTick(), setImmediate: realSetImmediate() };
+export const eventLoop = { nextTick: realNextTick(), setImmediate: realSetImmediate() };
 
 /**
  * A time limit for the app's own code, which the app's fake timers can end too. Returns a function that cancels it.
@@ -103,7 +105,7 @@ export function limitAppTime(onLate: () => void, ms: number): () => void {
   if (source !== REAL_TIME || !isReplaced(setFake, 'setTimeout')) return () => clearTimeout(timer);
   let isCancelled = false;
   // One jump of fake time may end the app's own timers too. Their promises settle first, and may cancel this.
-  const fake = setFake(() => queueMicrotask(() => turns.nextTick(() => isCancelled || onLate())), ms);
+  const fake = setFake(() => queueMicrotask(() => eventLoop.nextTick(() => isCancelled || onLate())), ms);
   return () => {
     isCancelled = true;
     clearTimeout(timer);

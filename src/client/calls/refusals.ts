@@ -5,7 +5,7 @@
 
 import { rejectLater } from '../base/clock.js';
 import type { HengeError } from '../base/errors.js';
-import { queueMicrotask, turns } from '../base/timers.js';
+import { eventLoop, queueMicrotask } from '../base/timers.js';
 import type { Draft, Reject } from './call.js';
 import { type Destination, requestError } from './request-error.js';
 
@@ -31,7 +31,7 @@ export class Refusals {
     const first = rejectLater(requestError(error, draft, destination));
     const others: Refused[] = [];
     this.#burst = others;
-    turns.setImmediate(() => {
+    eventLoop.setImmediate(() => {
       this.#burst = undefined;
       rejectInSlices(others.reverse());
     });

@@ -13,7 +13,7 @@ import { afterReading, rejectLater } from '../base/clock.js';
 import { Deadlines, SILENT_MS_MIN } from '../base/deadlines.js';
 import { closedError, HengeError } from '../base/errors.js';
 import { Fifo } from '../base/fifo.js';
-import { performance, turns } from '../base/timers.js';
+import { eventLoop, performance } from '../base/timers.js';
 import { fullError, unreachableError, unsentError } from '../calls/response.js';
 import type { Encoded } from '../codec/codec.js';
 import { type Cluster, Dialer } from './dialer.js';
@@ -141,7 +141,7 @@ export class Publisher {
   #flushSoon(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
-    turns.nextTick(() => {
+    eventLoop.nextTick(() => {
       const isIdle = performance.now() - this.#flushedAt >= UNREAD_MS_MAX;
       if (isIdle) afterReading(() => this.#flush());
       else this.#flush();

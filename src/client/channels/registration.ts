@@ -2,7 +2,7 @@
 
 import { Hint, Opcode, type ResponseFrame, requestFrame, Status } from '../../protocol/index.js';
 import { Fifo } from '../base/fifo.js';
-import { turns } from '../base/timers.js';
+import { eventLoop } from '../base/timers.js';
 import type { Line } from './line.js';
 import type { Topic } from './topics.js';
 
@@ -55,7 +55,7 @@ export class Registration {
   #flushSoon(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
-    turns.nextTick(() => this.#flush());
+    eventLoop.nextTick(() => this.#flush());
   }
 
   #flush(): void {

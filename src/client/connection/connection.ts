@@ -8,7 +8,7 @@ import { Opcode, type ResponseFrame, Role, readResponse, reasonOf, Status } from
 import { endpointOf } from '../base/address.js';
 import { steadyTimeout } from '../base/clock.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
-import { clearTimeout, freeNodeTicks, performance, queueMicrotask, turns } from '../base/timers.js';
+import { clearTimeout, eventLoop, freeNodeTicks, performance, queueMicrotask } from '../base/timers.js';
 import { bindingOf } from './binding.js';
 import { HELLO_ID, type Introduction, introduce, type Welcome } from './credentials.js';
 import { FrameReader, type FrameSink } from './frame-reader.js';
@@ -186,7 +186,7 @@ export class Connection implements FrameSink {
     if (this.#isLost) return;
     this.events.received(count);
     this.#read(count);
-    if (this.#reader.hasRest) turns.setImmediate(this.readRest);
+    if (this.#reader.hasRest) eventLoop.setImmediate(this.readRest);
   }
 
   /** Handles the responses that were read, and put off to the end of the turn. */

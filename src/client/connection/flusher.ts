@@ -11,7 +11,7 @@
  */
 
 import type { Deadlines } from '../base/deadlines.js';
-import { clearTimeout, setTimeout, turns } from '../base/timers.js';
+import { clearTimeout, eventLoop, setTimeout } from '../base/timers.js';
 
 /** A pipeline, as the flusher sees it. */
 export interface Flushed {
@@ -55,7 +55,7 @@ export class Flusher {
   /** Hot path, once for each link and tick. */
   schedule(pipeline: Flushed): void {
     if (!this.#due.includes(pipeline)) this.#due.push(pipeline);
-    if (!this.#isTickScheduled) turns.nextTick(this.#endTick);
+    if (!this.#isTickScheduled) eventLoop.nextTick(this.#endTick);
     this.#isTickScheduled = true;
   }
 
@@ -87,7 +87,7 @@ export class Flusher {
   #awaitIteration(): void {
     if (this.#wait !== 'nothing') return;
     this.#wait = 'iteration';
-    turns.setImmediate(this.#endIteration);
+    eventLoop.setImmediate(this.#endIteration);
   }
 
   readonly #endIteration = (): void => {
@@ -125,7 +125,7 @@ export class Flusher {
       this.#flush(this.deadlines.now());
     };
     // This iteration may still be the one that was paused. Before the next one ends, the sockets are polled again.
-    turns.setImmediate(() => (this.deadlines.unreadMs < UNREAD_MS_MAX ? flush() : turns.setImmediate(flush)));
+    eventLoop.setImmediate(() => (this.deadlines.unreadMs < UNREAD_MS_MAX ? flush() : eventLoop.setImmediate(flush)));
   }
 
   #flush(nowMs: number): void {

@@ -7,7 +7,7 @@ import type { Deadlines } from '../base/deadlines.js';
 import { RoundTrip } from './round-trip.js';
 
 /** One or two slow turns may be pauses of the whole machine, in which the node stood still too. */
-const SLOW_TURNS_MIN = 3;
+const SLOW_ITERATIONS_MIN = 3;
 /** Half of a full TLS record, which is the most that one read gives there. */
 const STREAM_BYTES_MIN = 8 * 1_024;
 
@@ -36,7 +36,7 @@ export class Vitals {
   /** When the timed request was sent; undefined while it is not. */
   #timedAt: number | undefined;
   /** When a sweep first found, in this silence, a request that a healthy node answers at once. */
-  #ignored: { readonly at: number; readonly slowTurns: number } | undefined;
+  #ignored: { readonly at: number; readonly slowIterations: number } | undefined;
   /** Since when the node has been unreachable, and for how much real time attempts to connect have failed. */
   #absence = { since: 0, realSince: 0, failedMs: 0 };
 
@@ -76,10 +76,12 @@ export class Vitals {
    * answer.
    */
   ignoredMs(owesQuickResponse: () => boolean): number {
-    const { polledAt, slowTurns, isBehind, now } = this.deadlines;
-    if (this.#ignored === undefined && isBehind && owesQuickResponse()) this.#ignored = { at: now(), slowTurns };
+    const { polledAt, slowIterations, isBehind, now } = this.deadlines;
+    if (this.#ignored === undefined && isBehind && owesQuickResponse()) this.#ignored = { at: now(), slowIterations };
     const ignored = this.#ignored;
-    return ignored !== undefined && slowTurns - ignored.slowTurns >= SLOW_TURNS_MIN ? polledAt - ignored.at : 0;
+    return ignored !== undefined && slowIterations - ignored.slowIterations >= SLOW_ITERATIONS_MIN
+      ? polledAt - ignored.at
+      : 0;
   }
 
   /** How long a node that owes an answer has sent nothing. */

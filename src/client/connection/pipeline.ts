@@ -70,7 +70,7 @@ const ID_AT = 8;
 /** The kernel may take a larger write in pieces, one in each turn of the event loop. */
 const UPLOAD_BYTES_MIN = 16 * 1_024;
 /** A call does not wait for others if its deadline is shorter than so many turns of the event loop. */
-const GATHER_TURNS_MIN = 4;
+const GATHER_ITERATIONS_MIN = 4;
 
 export class Pipeline implements FrameSink, Flushed {
   /** Largest value that the node accepts; before the first hello, the protocol's limit. */
@@ -83,7 +83,7 @@ export class Pipeline implements FrameSink, Flushed {
   refusal: (() => HengeError) | undefined;
   readonly vitals: Vitals;
   /** Least time to wait for an unreachable node, because another node may take its place. */
-  patienceMs = 0;
+  timeoutMsMin = 0;
   /** Why there is no connection. */
   lostBy: HengeError | undefined;
 
@@ -173,7 +173,8 @@ export class Pipeline implements FrameSink, Flushed {
 
     if (this.#batchBytes === 0 || !this.#isFlushScheduled) this.readClock();
     else this.#untimed++;
-    if (draft.deadlineMs < GATHER_TURNS_MIN * (this.deadlines.slowTurnMs || HOLD_MS_MAX)) this.#isHurried = true;
+    if (draft.deadlineMs < GATHER_ITERATIONS_MIN * (this.deadlines.slowIterationMs || HOLD_MS_MAX))
+      this.#isHurried = true;
     // The executor runs at once.
     let resolve!: Resolve;
     let reject!: Reject;
@@ -461,8 +462,8 @@ export class Pipeline implements FrameSink, Flushed {
 
   /** The real time for which the node had owed an answer and sent nothing, at the last poll. */
   get #silentMs(): number {
-    const isNodesTurn = this.#owed > 0 && (!this.#isUploading || this.isHeldBack);
-    return isNodesTurn ? this.deadlines.polledAt - this.vitals.silentSince : 0;
+    const isWaitingForNode = this.#owed > 0 && (!this.#isUploading || this.isHeldBack);
+    return isWaitingForNode ? this.deadlines.polledAt - this.vitals.silentSince : 0;
   }
 
   /** See Vitals.ignoredMs. Only for sweeps. */
@@ -606,7 +607,7 @@ export class Pipeline implements FrameSink, Flushed {
 
   /** The node has been away for longer than the caller would wait, and no other node is likely to take its place. */
   isGivenUp(deadlineMs: number): boolean {
-    return this.#awayMs >= Math.max(deadlineMs, this.patienceMs);
+    return this.#awayMs >= Math.max(deadlineMs, this.timeoutMsMin);
   }
 
   /** How long the node has been unreachable or suspect. */

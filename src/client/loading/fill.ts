@@ -25,8 +25,8 @@ import { LoaderContext } from './loader-context.js';
 import { Load } from './nesting.js';
 import type { Loader, LoadSettings } from './options.js';
 import { itemTtlMsOf, loadDeadlineMsOf, revalidateMsOf, type Task, ttlMsOf } from './options.js';
+import type { Permits } from './permits.js';
 import type { Renewals } from './renewals.js';
-import type { Turns } from './turns.js';
 
 /** Bounds of the pause between reads of a key that another process loads: an eighth of the time waited so far. */
 const WAIT_MS_MIN = 5;
@@ -61,7 +61,7 @@ export interface LoadEvents {
 export interface FillBase extends LoadEvents {
   readonly cache: FlightCache;
   readonly settings: LoadSettings;
-  readonly turns: Turns;
+  readonly permits: Permits;
   readonly renewals: Renewals;
   readonly router: RequestRouter;
   readonly tags: Tags;
@@ -137,7 +137,7 @@ export class Fill<T = unknown> {
     private readonly start: Start,
     private readonly isTokenInDoubt: boolean,
   ) {
-    this.load = new Load(base.turns, task.key, task.id);
+    this.load = new Load(base.permits, task.key, task.id);
     this.#read = start.read;
     this.adopt(start.lease);
   }
@@ -257,7 +257,7 @@ export class Fill<T = unknown> {
     const tags = new LoadTags(base, { scope, deadlineMs, sentBefore: this.#read.sentBefore, expectsTags }, task.tags);
     const endRenewal = base.renewals.add(() => {
       // The loaders that hold all turns may wait for another process, whose loaders in turn wait for this lease.
-      this.#tell(base.turns.isStuck(load) ? RequestFlag.GIVE_BACK : RequestFlag.RENEW);
+      this.#tell(base.permits.isStuck(load) ? RequestFlag.GIVE_BACK : RequestFlag.RENEW);
       tags.renew();
     });
     try {
@@ -267,10 +267,10 @@ export class Fill<T = unknown> {
       } catch (cacheError) {
         return { cacheError };
       }
-      const turn = base.turns.acquire(load);
-      if (turn !== undefined) {
+      const permit = base.permits.acquire(load);
+      if (permit !== undefined) {
         this.#waitsSince = appNow();
-        await turn;
+        await permit;
       }
       const value = await this.#runLoader(tags);
       const ending = tags.end();
@@ -293,7 +293,7 @@ export class Fill<T = unknown> {
     const { base, task, load } = this;
     // All callers may have left while the loader waited for its turn.
     if (this.#controller?.signal.aborted) {
-      base.turns.release(load);
+      base.permits.release(load);
       throw this.#controller.signal.reason;
     }
     this.stamp = ++base.stamps.last;
@@ -311,7 +311,7 @@ export class Fill<T = unknown> {
         this.#hasLoaderFailed = hasFailed;
         this.loadSeconds = seconds;
         load.leave();
-        base.turns.release(load);
+        base.permits.release(load);
         if (hasFailed) reject(result);
         else resolve(result as T);
         const run = { startedAt, seconds, isRefresh };

@@ -53,9 +53,9 @@ import { FlightCache, type LoadParts } from './flight-cache.js';
 import { LastValues } from './last-values.js';
 import { Load } from './nesting.js';
 import { checkLoad, fallbackMsOf, type GetOrSetOptions, type Loader, revalidateMsOf, type Task } from './options.js';
+import { Permits } from './permits.js';
 import { Renewals } from './renewals.js';
 import { TransientMap } from './transient-map.js';
-import { Turns } from './turns.js';
 
 export type { Loader };
 
@@ -95,9 +95,9 @@ export class Flights {
     this.#counts = parts.counts;
     this.#backoff = new Backoff(router.random);
     this.#lastValues = new LastValues(settings);
-    const turns = new Turns(settings.loadsMax);
+    const permits = new Permits(settings.loadsMax);
     const renewals = new Renewals(router);
-    this.#base = { cache, settings, turns, renewals, router, tags, stamps: { last: 0 }, ...events };
+    this.#base = { cache, settings, permits, renewals, router, tags, stamps: { last: 0 }, ...events };
   }
 
   /** Number of values that are being loaded. */
@@ -227,7 +227,7 @@ export class Flights {
   #flightFor<T>(task: Task<T>, start: Start): Flight {
     const token = tokenOf(start.lease);
     const waiter = start.isRefresh ? undefined : Load.current;
-    waiter?.checkMayLoad(task.id, this.#base.turns);
+    waiter?.checkMayLoad(task.id, this.#base.permits);
     const known = (token === undefined ? this.#unleased : this.#leased).get(task.id);
     if (token === undefined) {
       return known !== undefined && known.fill.stamp > task.stamp ? known : this.#begin(task, start, false, known);
@@ -333,7 +333,7 @@ export class Flights {
   }
 
   #revalidate<T>(task: Task<T>, stale: Freshness): void {
-    if (!this.#revalidating.has(task.id) && !this.#base.turns.isBusy) {
+    if (!this.#revalidating.has(task.id) && !this.#base.permits.isBusy) {
       // After an error the value stays stale, and a later caller tries again.
       const begun = this.#refresh(task, stale).catch(() => true);
       this.#revalidating.set(task.id, begun);

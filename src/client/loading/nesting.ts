@@ -9,8 +9,8 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
+import { type Permits, Ticket } from './permits.js';
 import { TransientMap } from './transient-map.js';
-import { Ticket, type Turns } from './turns.js';
 
 const context = new AsyncLocalStorage<Load>();
 let loadersRunning = 0;
@@ -23,11 +23,11 @@ export class Load extends Ticket {
   token: Version | undefined;
 
   constructor(
-    turns: Turns,
+    permits: Permits,
     readonly key: Key,
     readonly id: string,
   ) {
-    super(turns);
+    super(permits);
     const others = open.get(id);
     if (others === undefined) open.set(id, [this]);
     else others.push(this);
@@ -61,9 +61,9 @@ export class Load extends Ticket {
     return open.get(this.id)?.find((load) => load !== this && load.token === token);
   }
 
-  /** @throws HengeError LOAD_CYCLE if a load of the key by the client of `turns` is this one, or waits for it */
-  checkMayLoad(id: string, turns: Turns): void {
-    for (const load of open.get(id) ?? []) if (load.turns === turns) this.checkMayWaitFor(load);
+  /** @throws HengeError LOAD_CYCLE if a load of the key by the client of `permits` is this one, or waits for it */
+  checkMayLoad(id: string, permits: Permits): void {
+    for (const load of open.get(id) ?? []) if (load.permits === permits) this.checkMayWaitFor(load);
   }
 
   /** @throws HengeError LOAD_CYCLE if `other` is this load, or waits for it */

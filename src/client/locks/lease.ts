@@ -10,7 +10,7 @@ import { setMaxListeners } from 'node:events';
 import type { Version } from '../../protocol/index.js';
 import { afterReading } from '../base/clock.js';
 import { HengeError } from '../base/errors.js';
-import { turns } from '../base/timers.js';
+import { eventLoop } from '../base/timers.js';
 import { type Acquisition, type Grant, TRUSTED_SHARE } from './acquisition.js';
 import type { Clock, LockEnvironment } from './environment.js';
 
@@ -193,7 +193,7 @@ export class LockLease {
 
   #expireUnlessRenewed(): void {
     const safeUntil = this.#safeUntil;
-    if (this.#mayHaveUnreadGrant) turns.setImmediate(() => this.#safeUntil > safeUntil || this.#expire());
+    if (this.#mayHaveUnreadGrant) eventLoop.setImmediate(() => this.#safeUntil > safeUntil || this.#expire());
     else this.#expire();
   }
 

@@ -158,7 +158,7 @@ export class WaitList {
     const lookMs = this.#wasFree ? LOOK_MS : pace.lookMs();
     const maySleep = lookMs > LOOK_MS && queue.isJoined;
     const ahead = await queue.look(lookMs);
-    const dueInMs = await (ahead === 0 ? this.#useTurn(waiter, maySleep) : this.#standBy(waiter, maySleep));
+    const dueInMs = await (ahead === 0 ? this.#tryAsFirst(waiter, maySleep) : this.#standBy(waiter, maySleep));
     this.#error = undefined;
     if (dueInMs === undefined) return 0;
     if (!queue.isJoined) return this.#joinIfWaiting(waiter);
@@ -172,7 +172,7 @@ export class WaitList {
   }
 
   /** As #take. A sleeper nearly always finds the lock held, so it reads before it writes. */
-  async #useTurn(waiter: Waiter, maySleep: boolean): Promise<number | undefined> {
+  async #tryAsFirst(waiter: Waiter, maySleep: boolean): Promise<number | undefined> {
     this.#wasFree = false;
     const expiresInMs = maySleep && !waiter.acquisition.mayHold ? await waiter.acquisition.peek() : undefined;
     return expiresInMs ?? this.#take(waiter);

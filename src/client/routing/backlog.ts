@@ -40,12 +40,12 @@ export class Backlog {
   }
 
   #begin(links: Iterable<NodeLink>, nowMs: number): void {
-    const { slowTurnMs, polledAt } = this.deadlines;
-    if (slowTurnMs === 0) return;
+    const { slowIterationMs, polledAt } = this.deadlines;
+    if (slowIterationMs === 0) return;
     const pipelines = Array.from(links, (link) => link.pipeline).filter(
-      ({ vitals }) => vitals.streamedAt >= polledAt - slowTurnMs,
+      ({ vitals }) => vitals.streamedAt >= polledAt - slowIterationMs,
     );
-    const endsAt = nowMs + Math.min(slowTurnMs, GRACE_MS_MAX);
+    const endsAt = nowMs + Math.min(slowIterationMs, GRACE_MS_MAX);
     const calls = pipelines.flatMap((pipeline) => pipeline.waiting(true)).filter((call) => call.deadlineAt <= endsAt);
     const earliest = calls.reduce((at, call) => Math.min(at, call.deadlineAt), endsAt);
     if (earliest > nowMs || earliest <= this.#endsAt) return;

@@ -393,7 +393,7 @@ export class ClusterMap {
     this.#isFailoverLikely = reached.length >= expected.length * FAILOVER_SHARE_MIN;
     for (const link of this.#links) {
       if (link !== undefined)
-        link.pipeline.patienceMs = this.#isFailoverLikely ? OVERDUE_FAILOVERS * this.failoverMs : 0;
+        link.pipeline.timeoutMsMin = this.#isFailoverLikely ? OVERDUE_FAILOVERS * this.failoverMs : 0;
     }
   }
 

@@ -15,14 +15,14 @@ const DEMOTED_COST = 2_000_000;
 const OTHER_ZONE_COST = 1_000_000;
 /** How long a replica that has answered NOT_IN_SYNC gets no reads for the slots of that leader. */
 const LAGGING_MS = 1_000;
-const TURN_MASK = 0xffff;
+const ROTATION_MASK = 0xffff;
 
 /** Serves one topology. Here a member is its index in the topology's list. */
 export class CopyChoice {
   readonly #fixedCosts: readonly number[];
   /** By pair of replica and leader. */
   readonly #laggingUntil = new Map<number, number>();
-  #turn = 0;
+  #rotation = 0;
 
   constructor(
     private readonly routes: Routes,
@@ -47,11 +47,11 @@ export class CopyChoice {
       copies[count++] = member;
       quickestMs = Math.min(quickestMs, link.latencyMsMax);
     }
-    this.#turn = (this.#turn + 1) & TURN_MASK;
+    this.#rotation = (this.#rotation + 1) & ROTATION_MASK;
     let best: NodeLink | undefined;
     let bestCost = Number.POSITIVE_INFINITY;
     for (let i = 0; i < count; i++) {
-      const member = copies[(i + this.#turn) % count] as number;
+      const member = copies[(i + this.#rotation) % count] as number;
       const cost = this.#weigh(member, quickestMs);
       if (cost >= bestCost) continue;
       best = this.links[member];

@@ -13,7 +13,7 @@ import { rejectLater } from '../base/clock.js';
 import { Deadlines } from '../base/deadlines.js';
 import { closedError, HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { clearInterval, setInterval, setTimeout, turns } from '../base/timers.js';
+import { clearInterval, eventLoop, setInterval, setTimeout } from '../base/timers.js';
 import {
   type Bulk,
   Call,
@@ -460,7 +460,7 @@ export class RequestRouter {
   #countDegraded(reads: number): void {
     this.#degraded += reads;
     if (this.#degraded > reads) return;
-    turns.setImmediate(() => {
+    eventLoop.setImmediate(() => {
       this.events.degraded(this.#degraded);
       this.#degraded = 0;
     });

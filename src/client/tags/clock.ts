@@ -5,7 +5,7 @@
 
 import type { Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
-import { turns } from '../base/timers.js';
+import { eventLoop } from '../base/timers.js';
 import { ReadFlag } from '../calls/call.js';
 import type { AckLevel, StoreOptions } from '../calls/options.js';
 import { tokenOf } from '../calls/response.js';
@@ -36,7 +36,7 @@ export class Clock {
   read(scope: string, deadlineAt: number): Promise<ClockReading> {
     const known = this.#recent.get(scope);
     if (known !== undefined && Math.abs(known.deadlineAt - deadlineAt) <= DEADLINE_SLACK_MS) return known.reading;
-    if (this.#recent.size === 0) turns.nextTick(this.#forgetRecent);
+    if (this.#recent.size === 0) eventLoop.nextTick(this.#forgetRecent);
     const reading = this.#read(scope, deadlineAt);
     this.#recent.set(scope, { reading, deadlineAt });
     return reading;

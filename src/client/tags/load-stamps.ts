@@ -13,7 +13,7 @@
  * - The next calls after a load, since misses come in runs.
  */
 
-import { turns } from '../base/timers.js';
+import { eventLoop } from '../base/timers.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import type { Clock, ClockReading } from './clock.js';
 import { explained } from './markers.js';
@@ -170,7 +170,7 @@ export class LoadStamps {
       return stamp;
     };
     const ended = this.clock.read(name, at + deadlineMs).then(end, (error) => end({ error: explained(error) }));
-    if (this.#begun === this.sent) turns.nextTick(this.#noteSent);
+    if (this.#begun === this.sent) eventLoop.nextTick(this.#noteSent);
     const read: Read = { number: ++this.#begun, at, deadlineMs, ended, stamp: undefined };
     scope.newest = read;
     return read;

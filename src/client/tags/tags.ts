@@ -1,7 +1,7 @@
 /** The tags of one client: reads markers, takes stamps, and invalidates. */
 
 import type { HengeError } from '../base/errors.js';
-import { turns } from '../base/timers.js';
+import { eventLoop } from '../base/timers.js';
 import { type Call, ReadFlag } from '../calls/call.js';
 import type { Near } from '../near/near.js';
 import type { RequestRouter } from '../routing/request-router.js';
@@ -119,7 +119,7 @@ export class Tags {
     if (call === undefined) return read;
     let recent = this.#recent.get(scope);
     if (recent === undefined) {
-      if (this.#recent.size === 0) turns.setImmediate(this.#forgetRecent);
+      if (this.#recent.size === 0) eventLoop.setImmediate(this.#forgetRecent);
       recent = new Map();
       this.#recent.set(scope, recent);
     }

@@ -49,7 +49,7 @@ const SILENT_ROUNDS = 2;
 const DEMOTION_MS_MAX = 2_000;
 
 /** When members count as dead. */
-export interface Patience {
+export interface FailureTimeouts {
   readonly isFencing: boolean;
   readonly ttlMs: number;
   readonly graceMs: number;
@@ -57,7 +57,7 @@ export interface Patience {
   readonly rejoinWindowMs: number;
 }
 
-export interface Known extends Patience, Candidates {
+export interface Known extends FailureTimeouts, Candidates {
   readonly self: string;
   /** Members whose missing lease may count against them, and since when it has been missing. */
   readonly lapsedAtMs: ReadonlyMap<string, number>;

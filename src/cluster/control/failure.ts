@@ -100,12 +100,12 @@ export class Leases {
 
   /**
    * Since when a member's missing lease may count against it; undefined if it has one, or must be given more time.
-   * @param patienceMs time for a member that never had a lease, as far as this node knows
+   * @param timeoutMs time for a member that never had a lease, as far as this node knows
    */
-  lapsedAtMs(name: string, nowMs: number, patienceMs: number): number | undefined {
+  lapsedAtMs(name: string, nowMs: number, timeoutMs: number): number | undefined {
     if (this.alive.has(name)) return undefined;
-    const patientUntilMs = this.resetAtMs + (this.#incarnations.has(name) ? 0 : patienceMs);
-    return this.#lapsedAtMs.get(name) ?? (nowMs >= patientUntilMs ? patientUntilMs : undefined);
+    const timeoutAtMs = this.resetAtMs + (this.#incarnations.has(name) ? 0 : timeoutMs);
+    return this.#lapsedAtMs.get(name) ?? (nowMs >= timeoutAtMs ? timeoutAtMs : undefined);
   }
 
   /** Incarnation of the memory that a member is known to have; empty if none is known. */

@@ -130,7 +130,7 @@ export class Member {
     this.step();
   }
 
-  /** Shows the node's claim to the turn to stop (stop-turn.ts), or withdraws it. */
+  /** Shows the node's claim to the turn to stop (stop-permit.ts), or withdraws it. */
   claimStop(id: number | undefined): void {
     this.#stopClaim = id;
     this.step();

@@ -35,7 +35,7 @@ import {
 import { isLeased, type RecordKey, type RegistryRecord } from '../registry.js';
 import { topologyAfter } from '../tables.js';
 import type { ClusterReport } from '../worker/env.js';
-import { decide, isInOrder, type Known, type Patience } from './coordinator.js';
+import { decide, type FailureTimeouts, isInOrder, type Known } from './coordinator.js';
 import { CutOff, isSilentToMost, type Links, peersDeafTo, peersToReach } from './cut-off.js';
 import { type ClusterHealth, Demotions } from './demotion.js';
 import type { ControlEnv, Timer } from './env.js';
@@ -49,11 +49,11 @@ import { ChangeProgress, type RebalanceStatus, type Snapshot } from './progress.
 import { Refusals } from './refusals.js';
 import { isRelieved, reliefMsMax } from './relief.js';
 import { Restorer } from './restorer.js';
-import { StopTurn } from './stop-turn.js';
+import { StopPermit } from './stop-permit.js';
 import { succession } from './succession.js';
 
 /** Lease TTLs before a member that was never seen can be declared dead; the grace period if it never started. */
-const PATIENCE_LIVES = 2;
+const TIMEOUT_TTLS = 2;
 /** How often the control plane looks for work that has become due. */
 const TICK_MS = 250;
 /** The longest pause while there is nothing to decide. */
@@ -64,7 +64,7 @@ const TICKS_PER_LEASE = 4;
 const ADOPT_MS_MAX = 2_000;
 
 export interface ControlOptions
-  extends Patience,
+  extends FailureTimeouts,
     Pick<MemberOptions, 'name' | 'incarnation' | 'membersMax' | 'rfMax' | 'features' | 'demotesSlowNodes'> {
   readonly number: number;
   /** The replication factor when the node started. */
@@ -75,7 +75,7 @@ export class ControlPlane {
   /** This node's lease, its alive record, and what it knows of itself. */
   readonly member: Member;
   readonly records: PermanentRecords;
-  readonly stopTurn: StopTurn;
+  readonly stopPermit: StopPermit;
   readonly loneWrites: LoneWrites;
   readonly #leases: Leases;
   readonly #prober: Prober;
@@ -131,7 +131,7 @@ export class ControlPlane {
       presentMember: (name) => this.#presentMember(name),
     });
     this.#cutOff = new CutOff(env, { self: options.name, ttlMs: options.ttlMs, member: this.member });
-    this.stopTurn = new StopTurn(env, {
+    this.stopPermit = new StopPermit(env, {
       self: options.name,
       member: this.member,
       facts: () => ({ view: this.view, alive: this.#leases.alive, members: this.records.memberRecords }),
@@ -342,7 +342,7 @@ export class ControlPlane {
     this.member.step();
     this.#cutOff.look(this.#links);
     this.#judgeHealth();
-    this.stopTurn.look();
+    this.stopPermit.look();
     this.#succeed();
     if (!this.#isSettled) this.#step();
     const isIdle = this.#isSettled || !this.isCoordinator;
@@ -459,7 +459,7 @@ export class ControlPlane {
     const members = this.records.memberRecords;
     const lapsed = participantsOf(this.#topology.current).flatMap(({ name }) => {
       const isExpected = (members.get(name)?.incarnation ?? '') === '';
-      const sinceMs = this.#leases.lapsedAtMs(name, nowMs, isExpected ? graceMs : PATIENCE_LIVES * ttlMs);
+      const sinceMs = this.#leases.lapsedAtMs(name, nowMs, isExpected ? graceMs : TIMEOUT_TTLS * ttlMs);
       return sinceMs === undefined ? [] : [[name, sinceMs] as const];
     });
     return {
@@ -495,14 +495,14 @@ export class ControlPlane {
       epoch: Math.max(mustHaveAdopted ? epoch : 0, isNewcomer ? this.#outsiders.sinceEpoch(name) : 0),
       peers,
       unreached: peersDeafTo(name, this.#links),
-      ...this.#patienceWith(name),
+      ...this.#probeLimitsFor(name),
     };
   }
 
   /**
    * A lost packet or a replaced worker must not count as a death, so a member gets a second try, unless peers agree.
    */
-  #patienceWith(name: string): Pick<Expectation, 'timeoutMs' | 'tries'> {
+  #probeLimitsFor(name: string): Pick<Expectation, 'timeoutMs' | 'tries'> {
     const hasLease = this.alive.has(name);
     if (hasLease && this.#presentMember(name) === undefined) return { timeoutMs: UNMEASURED_PROBE_MS, tries: 1 };
     const link = this.member.copies.links.find(({ peer }) => peer === name);

@@ -1,5 +1,5 @@
 /**
- * Whether the cluster can spare a node: every other member serves and has all its copies. Pure; stop-turn.ts makes sure
+ * Whether the cluster can spare a node: every other member serves and has all its copies. Pure; stop-permit.ts makes sure
  * that two nodes do not both act on the answer.
  *
  * Slots are spread over all pairs of members, so one missing member is an obstacle to every other. That holds with

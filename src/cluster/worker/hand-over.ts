@@ -176,7 +176,7 @@ export class HandOvers {
       batch.sealed = withoutBits(batch.sealed, ended);
       if (stays && !isNoSlot(ended)) batch.hasSucceeded = true;
       if (!stays && !isNoSlot(ended)) this.#offer(batch, ended);
-      if (!isNoSlot(batch.sealed) && nowMs - batch.sealedAtMs >= this.#patienceMs(batch)) {
+      if (!isNoSlot(batch.sealed) && nowMs - batch.sealedAtMs >= this.#timeoutMs(batch)) {
         if (nowMs - batch.sealedAtMs > TICK_MS) this.#openUntilMs.set(batch.goal, 2 * nowMs - batch.sealedAtMs);
         this.env.native.unseal(batch.sealed, false);
         batch.sealed = noSlots(this.env.arena.slots);
@@ -198,7 +198,7 @@ export class HandOvers {
     return isShed && this.env.native.readLink(goal).owedMs > QUEUED_MS_MAX ? noSlots(this.env.arena.slots) : sealed;
   }
 
-  #patienceMs({ isShed, layout }: Batch): number {
+  #timeoutMs({ isShed, layout }: Batch): number {
     return isShed && this.#mayShed(layout) ? SHED_MS_MAX : sealMs(this.links.all, this.links.leaseMs);
   }
 

@@ -9,7 +9,7 @@
 import { readFileSync, statfsSync, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { bytes } from '../../formats/wording.js';
 import { loadAddon } from '../../store/index.js';
 import { type Config, ConfigError } from '../config/config.js';
@@ -116,7 +116,7 @@ async function makeRoomForCopy(file: string, memory: number, { fileBytes }: Site
   const handle = await open(file, 'r+');
   try {
     for (let at = 0; at < fileBytes && loadAddon().punchHoles(handle.fd, at, at + SLICE_BYTES); at += SLICE_BYTES) {
-      await nextTurn();
+      await nextIteration();
     }
   } finally {
     await handle.close();

@@ -41,22 +41,22 @@ export async function rest(plane: ControlPlane, log: Logger, signal: AbortSignal
 }
 
 /**
- * Runs a request of `henge prepare-stop` (cluster/control/stop-turn.ts).
+ * Runs a request of `henge prepare-stop` (cluster/control/stop-permit.ts).
  * @throws ConfigError if the command is for another node
  */
 export async function runStopCommand(
-  { stopTurn, alive, view }: ControlPlane,
+  { stopPermit, alive, view }: ControlPlane,
   checks: { readonly writes: WriteCheck; readonly restart: RestartCheck },
   self: string,
   command: StopCommand,
 ): Promise<StopResponse> {
   if (command.node !== self) throw new ConfigError(`there is no node ${command.node}`);
-  if (command.action === 'cancel') stopTurn.cancel();
+  if (command.action === 'cancel') stopPermit.cancel();
   const why = command.checksFiles ? await checks.restart.obstacle(view.members.length > 1) : undefined;
   if (why !== undefined) {
     const reason = `its files would not serve after a restart (repair them, or give --ignore-files): ${why}`;
-    return { verdict: { mayStop: false, code: 'bad-files', reason }, isStopping: stopTurn.isWanted };
+    return { verdict: { mayStop: false, code: 'bad-files', reason }, isStopping: stopPermit.isWanted };
   }
-  const verdict = command.action === 'ask' ? stopTurn.ask(command.holdMs, checks.writes.recentFailure()) : undefined;
-  return { verdict, isStopping: stopTurn.isWanted || alive.get(self)?.isResting === true };
+  const verdict = command.action === 'ask' ? stopPermit.ask(command.holdMs, checks.writes.recentFailure()) : undefined;
+  return { verdict, isStopping: stopPermit.isWanted || alive.get(self)?.isResting === true };
 }

@@ -26,7 +26,7 @@ export function connectOrigin(
     connectDeadlineMs: WISH_MS,
     deadlineMs: WISH_MS,
   });
-  let turn = 0;
+  let rotation = 0;
   // The same node is asked until it fails. A node that is out of reach is asked through its seed, which then answers.
   const follow = async (wish: FollowWish): Promise<FollowGrant> => {
     const router = Henge.routerOf(cache);
@@ -34,10 +34,10 @@ export function connectOrigin(
     const present = router.topology?.members.filter(({ state, isJoining }) => state !== 'away' && !isJoining) ?? [];
     try {
       return FollowGrant.parse(
-        await cache.operate(present[turn % present.length]?.name ?? '', { kind: 'follow', wish }, WISH_MS),
+        await cache.operate(present[rotation % present.length]?.name ?? '', { kind: 'follow', wish }, WISH_MS),
       );
     } catch (error) {
-      turn++;
+      rotation++;
       throw error;
     }
   };

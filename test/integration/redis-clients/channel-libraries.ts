@@ -16,7 +16,7 @@ import { io } from 'socket.io-client';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { NodeName, SharedCluster } from './shared-cluster.js';
 
-const PATIENCE = { timeout: 30_000, interval: 20 };
+const POLL_TIMEOUT = { timeout: 30_000, interval: 20 };
 
 export function describeChannelLibraries(cluster: SharedCluster): void {
   async function nodeRedis(name: NodeName) {
@@ -51,7 +51,7 @@ export function describeChannelLibraries(cluster: SharedCluster): void {
       first.server.to('red').emit('news', 'for red', Buffer.from([0, 255]));
       first.server.emit('news', 'for all');
       const [red, all] = [['for red', Buffer.from([0, 255])], ['for all']];
-      await expect.poll(() => [ada.news, bob.news, eve.news], PATIENCE).toEqual([[red, all], [red, all], [all]]);
+      await expect.poll(() => [ada.news, bob.news, eve.news], POLL_TIMEOUT).toEqual([[red, all], [red, all], [all]]);
 
       const idsOf = (sockets: readonly { id: string | undefined }[]) => sockets.map(({ id }) => id).sort();
       expect(idsOf(await first.server.fetchSockets())).toEqual(idsOf([ada, bob, eve]));
@@ -78,13 +78,13 @@ export function describeChannelLibraries(cluster: SharedCluster): void {
         rootValue: { added },
       })) as AsyncGenerator<ExecutionResult>;
       const next = results.next();
-      await expect.poll(() => there.getPublisher().pubsub('NUMSUB', 'post.added'), PATIENCE).toContain(1);
+      await expect.poll(() => there.getPublisher().pubsub('NUMSUB', 'post.added'), POLL_TIMEOUT).toContain(1);
 
       for (const title of ['draft', 'Hello']) await there.publish('post.added', { added: title });
       expect((await next).value).toEqual({ data: { added: 'Hello' } });
-      await expect.poll(() => matched, PATIENCE).toEqual([{ added: 'draft' }, { added: 'Hello' }]);
+      await expect.poll(() => matched, POLL_TIMEOUT).toEqual([{ added: 'draft' }, { added: 'Hello' }]);
       await results.return(undefined);
-      await expect.poll(() => there.getPublisher().pubsub('NUMSUB', 'post.added'), PATIENCE).toContain(0);
+      await expect.poll(() => there.getPublisher().pubsub('NUMSUB', 'post.added'), POLL_TIMEOUT).toContain(0);
     });
   });
 
@@ -127,13 +127,13 @@ export function describeChannelLibraries(cluster: SharedCluster): void {
       const subscribers = async () =>
         redis.pubsub('NUMSUB', ...((await redis.pubsub('CHANNELS', 'bento*')) as string[]));
       await Promise.all([first.get({ key: 'price' }), second.get({ key: 'price' })]);
-      await expect.poll(subscribers, PATIENCE).toContain(2);
+      await expect.poll(subscribers, POLL_TIMEOUT).toContain(2);
       await first.set({ key: 'price', value: 1, ttl: '1h' });
       expect(await second.get({ key: 'price' })).toBe(1);
       await first.set({ key: 'price', value: 2, ttl: '1h' });
-      await expect.poll(() => second.get({ key: 'price' }), PATIENCE).toBe(2);
+      await expect.poll(() => second.get({ key: 'price' }), POLL_TIMEOUT).toBe(2);
       await second.delete({ key: 'price' });
-      await expect.poll(() => first.get({ key: 'price' }), PATIENCE).toBeUndefined();
+      await expect.poll(() => first.get({ key: 'price' }), POLL_TIMEOUT).toBeUndefined();
     });
   });
 }

@@ -6,7 +6,7 @@ import { Henge } from '../../../src/index.js';
 import { encode, RespConnection, show } from '../../support/differential/connection.js';
 import { KEYS, type NodeName, type SharedCluster } from './shared-cluster.js';
 
-const PATIENCE = { timeout: 30_000, interval: 20 };
+const POLL_TIMEOUT = { timeout: 30_000, interval: 20 };
 
 export function describeChannels(cluster: SharedCluster): void {
   const portOf = (name: NodeName) => Number(new URL(cluster.url(name)).port);
@@ -34,7 +34,7 @@ export function describeChannels(cluster: SharedCluster): void {
         const commands = [['PING'], ['SET', key, 'v'], ['MULTI'], ['PUBLISH', 'last words', key], ['EXEC']];
         socket.write(commands.map(encode).join(''), () => socket.destroy());
       }
-      await expect.poll(() => messages.toSorted(), PATIENCE).toEqual(KEYS.toSorted());
+      await expect.poll(() => messages.toSorted(), POLL_TIMEOUT).toEqual(KEYS.toSorted());
     });
 
     it('keeps the order of a pipeline of messages and writes, on every node', async () => {
@@ -44,7 +44,7 @@ export function describeChannels(cluster: SharedCluster): void {
       for (const [at, text] of sent.entries()) (at % 7 === 0 ? pipeline.set(text, 1) : pipeline).publish('order', text);
       const replies = (await pipeline.exec())?.map(([, reply]) => reply);
       expect(replies?.filter((reply) => reply !== 'OK')).toEqual(sent.map(() => 3));
-      await expect.poll(() => heard, PATIENCE).toEqual([sent, sent, sent]);
+      await expect.poll(() => heard, POLL_TIMEOUT).toEqual([sent, sent, sent]);
     });
 
     it('publishes nothing for a transaction that WATCH aborts', async () => {
@@ -56,7 +56,7 @@ export function describeChannels(cluster: SharedCluster): void {
       await redis.watch('task');
       const replies = await redis.multi().publish('results', 'second').set('task', 'done').exec();
       expect(replies?.map(([, reply]) => reply)).toEqual([1, 'OK']);
-      await expect.poll(() => messages, PATIENCE).toEqual(['second']);
+      await expect.poll(() => messages, POLL_TIMEOUT).toEqual(['second']);
     });
 
     it('gives messages only between the confirmations of a subscription, and between replies', async () => {
@@ -95,8 +95,8 @@ export function describeChannels(cluster: SharedCluster): void {
       await reader.subscribe('flood');
       const [publisher, message] = [cluster.ioredis('b'), Buffer.alloc(500_000)];
       for (let sent = 1; sent <= 100; sent++) await publisher.publish('flood', message);
-      await expect.poll(() => publisher.pubsub('NUMSUB', 'flood'), PATIENCE).toEqual(['flood', 1]);
-      await expect.poll(() => received, PATIENCE).toBe(100);
+      await expect.poll(() => publisher.pubsub('NUMSUB', 'flood'), POLL_TIMEOUT).toEqual(['flood', 1]);
+      await expect.poll(() => received, POLL_TIMEOUT).toBe(100);
     });
 
     it('takes a command with very many channels', async () => {
@@ -127,7 +127,7 @@ export function describeChannels(cluster: SharedCluster): void {
         .subscribe('shared');
       for (const value of ['ä', Buffer.from([255]), -42, true]) expect(await henge.publish('shared', value)).toBe(1);
       const expected = [Buffer.from('ä'), Buffer.from([255]), Buffer.from('-42'), Buffer.from([0xc3])];
-      await expect.poll(() => heard, PATIENCE).toEqual(expected);
+      await expect.poll(() => heard, POLL_TIMEOUT).toEqual(expected);
 
       await using subscription = henge.subscribe('back');
       await subscription.ready;

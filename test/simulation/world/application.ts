@@ -5,13 +5,13 @@
  * The process may stand still, as in a long garbage collection. Its timers and whatever arrives for it then wait. When
  * it goes on, due timers come first, and their immediates after what has arrived, as in Node.
  */
-import { takeTimeFrom, turns } from '../../../src/client/base/timers.js';
+import { eventLoop, takeTimeFrom } from '../../../src/client/base/timers.js';
 import type { Event, Schedule } from './schedule.js';
 
 type Callback = (...values: unknown[]) => void;
 
 const NAMES = ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'setImmediate'] as const;
-const TURN_MS = 0.001;
+const ITERATION_MS = 0.001;
 
 /** The application whose code runs. */
 let running: Application | undefined;
@@ -81,7 +81,7 @@ export class Application {
     this.#isBehind = next !== undefined;
     if (next === undefined) return;
     this.run(next);
-    this.schedule.after(TURN_MS, () => this.#catchUp());
+    this.schedule.after(ITERATION_MS, () => this.#catchUp());
   }
 }
 
@@ -102,12 +102,12 @@ export function replaceTimers(schedule: Schedule): () => void {
     clearTimeout: clear,
     clearInterval: clear,
   });
-  turns.setImmediate = globalThis.setImmediate;
+  eventLoop.setImmediate = globalThis.setImmediate;
   takeTimeFrom(globalThis);
   return () => {
     takeTimeFrom();
     Object.assign(globalThis, real);
-    turns.setImmediate = globalThis.setImmediate;
+    eventLoop.setImmediate = globalThis.setImmediate;
     for (const { clock, now } of clocks) clock.now = now;
     process.uptime = uptime;
   };

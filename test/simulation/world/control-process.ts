@@ -84,8 +84,8 @@ export class ControlProcess {
     return this.#plane?.view;
   }
 
-  get stopTurn(): ControlPlane['stopTurn'] | undefined {
-    return this.#plane?.stopTurn;
+  get stopPermit(): ControlPlane['stopPermit'] | undefined {
+    return this.#plane?.stopPermit;
   }
 
   get rebalance(): RebalanceStatus | undefined {

@@ -12,7 +12,7 @@ import type { FaultPlan } from './parts.js';
 import type { Random } from './random.js';
 import type { Stored } from './registry.js';
 import { registryFaults } from './registry-faults.js';
-import { stopTurns } from './stop-turns.js';
+import { stopPermits } from './stop-permits.js';
 import { Strikes } from './strikes.js';
 import type { World } from './world.js';
 
@@ -204,7 +204,7 @@ export class Faults {
       // Not drawn: run.ts and worlds.ts enable these faults.
       { name: 'members changed', meanPauseMs: 400, isAsked: true, run: () => world.membership.change() },
       ...[world.swaps, world.factors, new Firewalls(world, random)].flatMap(({ faults }) => faults),
-      stopTurns(world, random, (meanMs, undo) => this.#for(meanMs, undo)),
+      stopPermits(world, random, (meanMs, undo) => this.#for(meanMs, undo)),
       ...outages(world, random, {
         isolate: (node, friends) => this.#isolate(node, friends),
         mendIn: (ms, undo) => this.#mendIn(ms, undo),

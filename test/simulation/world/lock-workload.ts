@@ -16,8 +16,8 @@ import type { World } from './world.js';
 const CLIENTS = 3;
 const DEADLINE_MS = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
-const PATIENT_MS = 20_000;
-const WAITS_MS = [0, 50, PATIENT_MS, PATIENT_MS, PATIENT_MS];
+const LONG_TIMEOUT_MS = 20_000;
+const WAITS_MS = [0, 50, LONG_TIMEOUT_MS, LONG_TIMEOUT_MS, LONG_TIMEOUT_MS];
 /** The last calls have this long. It is below the time that a run gives them. */
 const LAST_WAIT_MS = 1_500;
 const SHORT_MS_MAX = 80;
@@ -83,14 +83,14 @@ export class LockWorkload {
     }
     // The run converges only when whatever the faults have left behind has let this client through.
     for (const name of this.#names) {
-      while ((await this.#call(client, name, PATIENT_MS, 0)).error !== undefined) await sleep(PAUSE_MS_MAX);
+      while ((await this.#call(client, name, LONG_TIMEOUT_MS, 0)).error !== undefined) await sleep(PAUSE_MS_MAX);
     }
   }
 
   async #call(client: SimClient, name: string, wait: number, holdMs: number): Promise<LockCall> {
     const { world } = this;
     const times = { beganMs: world.schedule.nowMs, grantedMs: NEVER, abortedMs: NEVER };
-    const call: LockCall = { name, client: client.name, isPatient: wait === PATIENT_MS, ...times };
+    const call: LockCall = { name, client: client.name, isPatient: wait === LONG_TIMEOUT_MS, ...times };
     this.calls.push(call);
     const work = (lock: HeldLock): Promise<void> => this.#hold(client, call, lock, holdMs);
     const request = (henge: Henge): Promise<void> =>

@@ -212,8 +212,8 @@ export class SimNode implements Machine {
     return this.#control !== undefined && this.#control === this.#stopping;
   }
 
-  get stopTurn(): ControlProcess['stopTurn'] {
-    return this.#control?.stopTurn;
+  get stopPermit(): ControlProcess['stopPermit'] {
+    return this.#control?.stopPermit;
   }
 
   /** Starts a new primary process, which takes over the living workers. */

@@ -10,10 +10,10 @@ const { HengeSessionStore } = require('../../../dist-client/session.cjs');
 const { fakeHenge } = require('../../../dist-client/testing.cjs');
 
 const { name, seeds, secure, deadSeeds } = JSON.parse(process.env.HENGE_SCENARIO);
-const PATIENT = { deadlineMs: 20_000, connectDeadlineMs: 20_000 };
+const LONG_TIMEOUT = { deadlineMs: 20_000, connectDeadlineMs: 20_000 };
 const HOUR_MS = 3_600_000;
 
-const connect = (options) => Henge.connect({ seeds, ...PATIENT, ...options });
+const connect = (options) => Henge.connect({ seeds, ...LONG_TIMEOUT, ...options });
 const keyOf = (word) => `${name}:${word}`;
 const eventOf = (cache, event) => new Promise((resolve) => cache.on(event, resolve));
 
@@ -116,11 +116,11 @@ module.exports = (test, timers) => {
   });
 
   test('serves adapters', async () => {
-    const keyv = new KeyvHenge({ seeds, ...PATIENT });
+    const keyv = new KeyvHenge({ seeds, ...LONG_TIMEOUT });
     await keyv.set(keyOf('keyv'), 'value');
     assert.equal(await keyv.get(keyOf('keyv')), 'value');
     await keyv.disconnect();
-    const store = new HengeSessionStore({ seeds, ...PATIENT });
+    const store = new HengeSessionStore({ seeds, ...LONG_TIMEOUT });
     await new Promise((resolve) => store.set(name, { cookie: {}, user: 'ada' }, resolve));
     const session = await new Promise((resolve) => store.get(name, (_, found) => resolve(found)));
     assert.equal(session.user, 'ada');

@@ -1,7 +1,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { scratch } from '../../../rig/folders.js';
 import { Connection } from '../../../src/adapters/base/connection.js';
@@ -69,7 +69,7 @@ describe('a connection', () => {
     await using client = fakeHenge();
     const connection = new Connection(client);
     const call = connection.run(async (keys) => {
-      for (let step = 0; step < 5; step++) await nextTurn();
+      for (let step = 0; step < 5; step++) await nextIteration();
       await keys.set('key', 'written');
     });
     await Promise.race([connection.close(), connection.close()]);

@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { ReplicaWait } from '../../../bench/compare/apps/stores/replica-wait.js';
 
@@ -15,10 +15,10 @@ test('the writes of a turn share one WAIT, and later ones avoid its connection',
   );
   for (const keys of [['x', 'y'], ['z']]) {
     for (const key of keys) void writes.run((one) => one.set(key)).then(() => done.push(key));
-    await nextTurn();
+    await nextIteration();
   }
   confirms[0]?.(1);
-  await nextTurn();
+  await nextIteration();
   expect(sent).toEqual(['a SET x', 'a SET y', 'a WAIT 1', 'b SET z', 'b WAIT 1']);
   expect(done).toEqual(['x', 'y']);
 });

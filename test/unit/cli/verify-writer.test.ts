@@ -9,7 +9,7 @@ import { seededRandom } from '../../support/seeded-random.js';
 
 const SLOW_MS = 100;
 const KEYS = Array.from({ length: 8 }, (_, index) => `key-${index}`);
-const TURNS = 2_000;
+const PERMITS = 2_000;
 const FACTS = { keys: KEYS.length, allowed: [] };
 
 /** A world in which time passes only during sleep(). */
@@ -108,13 +108,13 @@ const clientOf = (cache: SoundCache): Henge =>
 async function findingsOn(cache: SoundCache): Promise<Findings> {
   const findings = new Findings(SLOW_MS);
   const writer = new Writer(KEYS, { reader: clientOf(cache), writer: clientOf(cache) }, findings, cache.world);
-  let turns = 0;
-  const turn = async () => {
+  let permits = 0;
+  const permit = async () => {
     cache.world.nowMs++;
-    return ++turns <= TURNS;
+    return ++permits <= PERMITS;
   };
   await writer.fill(async () => true);
-  await writer.run(turn);
+  await writer.run(permit);
   await writer.check(async () => true);
   return findings;
 }
@@ -125,7 +125,7 @@ describe('a sound cache', () => {
   it('passes', async () => {
     const findings = await findingsOn(new SoundCache(new World()));
     expect(findings.counts).toEqual({ lost: 0, foreign: 0, stale: 0, failed: 0, slow: 0, evicted: 0 });
-    expect(findings.operations).toBeGreaterThan(TURNS);
+    expect(findings.operations).toBeGreaterThan(PERMITS);
     expect(verdictOf(findings, FACTS)).toBe('passed');
   });
 
@@ -292,7 +292,7 @@ describe('a cache that', () => {
   it('stops answering at the end does not pass, even if failures are allowed', async () => {
     class Gone extends SoundCache {
       override async read(key: string): Promise<Entry | undefined> {
-        if (this.operations > TURNS / 2) throw lost(false);
+        if (this.operations > PERMITS / 2) throw lost(false);
         return super.read(key);
       }
     }

@@ -1,6 +1,6 @@
 /** The callers of a burst of responses go on in two halves, so that the node has work while the client does. */
 import { Socket } from 'node:net';
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Pipeline } from '../../../src/client/connection/pipeline.js';
 import { Henge } from '../../../src/index.js';
@@ -17,7 +17,7 @@ async function connect(): Promise<Henge> {
     await server.stop();
   });
   await client.get('key');
-  await turn();
+  await nextIteration();
   return client;
 }
 

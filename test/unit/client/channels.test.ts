@@ -1,5 +1,5 @@
 /** Channels as far as they need no node: names, values, queues and the ends of a subscription. */
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { patternHint } from '../../../src/cli/channels.js';
 import { Origins } from '../../../src/client/channels/origins.js';
@@ -114,7 +114,7 @@ test('an outage ends with a gap for subscriptions that stood, and lets the other
   cache.fail();
   const late = cache.subscribe('c');
   await expect(cache.publish('c', 1)).rejects.toMatchObject({ code: 'UNREACHABLE' });
-  expect(await Promise.race([late.ready, turn('waits')])).toBe('waits');
+  expect(await Promise.race([late.ready, nextIteration('waits')])).toBe('waits');
   cache.recover();
   await late.ready;
   await cache.publish('c', 2);

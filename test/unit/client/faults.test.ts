@@ -9,7 +9,7 @@ import { slotOf } from '../../../src/ring/index.js';
 import { errorOf, PORT, ReferenceServer, topologyOf } from '../../support/client-server.js';
 import { pass, until, useSteadyTime } from '../../support/steady-time.js';
 
-const PATIENT = { deadlineMs: 30_000 };
+const LONG_TIMEOUT = { deadlineMs: 30_000 };
 
 let server: ReferenceServer;
 let client: Henge;
@@ -179,8 +179,8 @@ describe('a node that is gone', () => {
     await stopAndNotice();
     await pass(120);
     const patient = client.get('k', { deadlineMs: 10_000 });
-    let turns = 0;
-    for (; turns < 1_000; turns++)
+    let iterations = 0;
+    for (; iterations < 1_000; iterations++)
       expect((await errorOf(client.get('k', { deadlineMs: 100 }))).code).toBe('UNREACHABLE');
     server = await ReferenceServer.start('a', PORT);
     expect(await patient).toBeUndefined();
@@ -259,7 +259,7 @@ describe('an overloaded node', () => {
   it('is not asked again for most calls of a burst', async () => {
     const pairs = Array.from({ length: 1_000 }, (_, i) => [`k${i}`, i] as const);
     first(Opcode.SET, pairs.length, () => ({ status: Status.BUSY }));
-    await Promise.allSettled(pairs.map(([key, value]) => client.set(key, value, PATIENT)));
+    await Promise.allSettled(pairs.map(([key, value]) => client.set(key, value, LONG_TIMEOUT)));
     expect(server.items.size).toBeLessThan(pairs.length / 4);
   });
 });
@@ -270,36 +270,36 @@ describe.each(['BUSY', 'NOT_READY'] as const)('a write that is refused with %s',
   it.each([0, 100])('does not replace a later set, whose response takes %i ms', async (delayMs) => {
     server.intercept = ({ opcode }) =>
       opcode !== Opcode.SET ? 'serve' : server.count(Opcode.SET) === 1 ? refusal() : { delayMs };
-    await Promise.all([client.set('k', 'old', PATIENT), client.set('k', 'new', PATIENT)]);
-    expect(await client.get('k', PATIENT)).toBe('new');
+    await Promise.all([client.set('k', 'old', LONG_TIMEOUT), client.set('k', 'new', LONG_TIMEOUT)]);
+    expect(await client.get('k', LONG_TIMEOUT)).toBe('new');
   });
 
   it('does not undo a later delete', async () => {
     first(Opcode.SET, 1, refusal);
-    await Promise.all([client.set('k', 'old', PATIENT), client.delete('k', PATIENT)]);
-    expect(await client.get('k', PATIENT)).toBeUndefined();
+    await Promise.all([client.set('k', 'old', LONG_TIMEOUT), client.delete('k', LONG_TIMEOUT)]);
+    expect(await client.get('k', LONG_TIMEOUT)).toBeUndefined();
   });
 
   it('does not delete the value of a later set', async () => {
     first(Opcode.DELETE, 1, refusal);
-    expect(await Promise.all([client.delete('k', PATIENT), client.set('k', 'new', PATIENT)])).toEqual([
+    expect(await Promise.all([client.delete('k', LONG_TIMEOUT), client.set('k', 'new', LONG_TIMEOUT)])).toEqual([
       false,
       undefined,
     ]);
-    expect(await client.get('k', PATIENT)).toBe('new');
+    expect(await client.get('k', LONG_TIMEOUT)).toBe('new');
   });
 
   it.each([0, 20])('does not outlive a clear that is called %i ms later', async (laterMs) => {
     first(Opcode.SET, 6, refusal);
-    const set = client.set('k', 'old', PATIENT);
+    const set = client.set('k', 'old', LONG_TIMEOUT);
     if (laterMs > 0) await pass(laterMs);
-    await Promise.all([set, client.clear(PATIENT)]);
+    await Promise.all([set, client.clear(LONG_TIMEOUT)]);
     expect(server.items.size).toBe(0);
   });
 
   it('holds up no clear of another namespace, and fails its own at the deadline', async () => {
     server.intercept = ({ opcode }) => (opcode === Opcode.SET ? refusal() : 'serve');
-    const set = client.namespace('a').set('k', 1, PATIENT);
+    const set = client.namespace('a').set('k', 1, LONG_TIMEOUT);
     expect(await client.namespace('b').clear()).toBe(0);
     expect(await errorOf(client.namespace('a').clear({ deadlineMs: 100 }))).toMatchObject({ code: 'DEADLINE' });
     server.intercept = () => 'serve';
@@ -309,22 +309,22 @@ describe.each(['BUSY', 'NOT_READY'] as const)('a write that is refused with %s',
   it('does not replace a later value of the same setMany', async () => {
     first(Opcode.SET, 60, refusal);
     const pairs = Array.from({ length: 100 }, (_, i) => [`k${i % 7}`, i] as const);
-    await client.setMany(pairs, PATIENT);
+    await client.setMany(pairs, LONG_TIMEOUT);
     const last = new Map(pairs);
-    expect(await client.getMany([...last.keys()], PATIENT)).toEqual([...last.values()]);
+    expect(await client.getMany([...last.keys()], LONG_TIMEOUT)).toEqual([...last.values()]);
   });
 
   it('runs before later calls that are refused too', async () => {
     let left = 4;
     server.intercept = ({ opcode }) => (isWrite(opcode) && left-- > 0 ? refusal() : 'serve');
     const calls = [
-      client.set('k', 1, PATIENT),
-      client.increment('k', 1, PATIENT),
-      client.delete('k', PATIENT),
-      client.set('k', 7, PATIENT),
+      client.set('k', 1, LONG_TIMEOUT),
+      client.increment('k', 1, LONG_TIMEOUT),
+      client.delete('k', LONG_TIMEOUT),
+      client.set('k', 7, LONG_TIMEOUT),
     ];
     expect(await Promise.all(calls)).toEqual([undefined, 2, true, undefined]);
-    expect(await client.get('k', PATIENT)).toBe(7);
+    expect(await client.get('k', LONG_TIMEOUT)).toBe(7);
   });
 
   it('is not dropped for an earlier delete that was sent again before the refusal came', async () => {
@@ -333,16 +333,19 @@ describe.each(['BUSY', 'NOT_READY'] as const)('a write that is refused with %s',
       if (opcode === Opcode.DELETE) return deleteSeen() === 1 ? refusal() : { delayMs: 400 };
       return opcode === Opcode.SET && setSeen() === 1 ? { ...refusal(), delayMs: 200 } : 'serve';
     };
-    await Promise.all([client.delete('k', { ...PATIENT, ack: 'all' }), client.set('k', 'new', PATIENT)]);
-    expect(await client.get('k', PATIENT)).toBe('new');
+    await Promise.all([client.delete('k', { ...LONG_TIMEOUT, ack: 'all' }), client.set('k', 'new', LONG_TIMEOUT)]);
+    expect(await client.get('k', LONG_TIMEOUT)).toBe('new');
   });
 
   it('is sent again if the later set fails', async () => {
     const statuses = [Status[name], Status.OUT_OF_MEMORY];
     first(Opcode.SET, 2, () => ({ status: statuses.shift() as number }));
-    const outcomes = await Promise.allSettled([client.set('k', 'old', PATIENT), client.set('k', 'new', PATIENT)]);
+    const outcomes = await Promise.allSettled([
+      client.set('k', 'old', LONG_TIMEOUT),
+      client.set('k', 'new', LONG_TIMEOUT),
+    ]);
     expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'rejected']);
-    expect(await client.get('k', PATIENT)).toBe('old');
+    expect(await client.get('k', LONG_TIMEOUT)).toBe('old');
   });
 });
 

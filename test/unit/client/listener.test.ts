@@ -1,5 +1,5 @@
 /** What a subscription gets when its client changes lines. The test plays the nodes. */
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { HengeError } from '../../../src/client/base/errors.js';
 import type { Cluster } from '../../../src/client/channels/dialer.js';
@@ -28,7 +28,7 @@ async function serve(events: DialEvents, written: Buffer[]) {
   const line = events.greeted({ nodeName: 'n', features: Feature.CHANNELS });
   const send = (frame: Buffer) =>
     line.takeFrame(frame, new DataView(frame.buffer, frame.byteOffset, frame.length), 0, frame.length);
-  await turn();
+  await nextIteration();
   for (const request of written) send(responseFrame({ status: Status.OK, id: readRequest(request, 0).id }));
   const push = (origin: number, number: number, text: string): void => {
     const extras = Buffer.alloc(MESSAGE_BYTES);

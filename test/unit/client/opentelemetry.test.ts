@@ -1,5 +1,5 @@
 /** Spans and metrics as OpenTelemetry's SDK receives them. */
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { context, metrics, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import {
@@ -143,7 +143,8 @@ it('spans and metrics have outcomes and loaders by namespace, and no key', async
 
 /** Calls that run `work` as code of the app. */
 const WITH_APP_CODE: Record<string, (cache: Keyspace, work: () => string) => Promise<unknown>> = {
-  getOrSet: (cache, work) => Promise.allSettled([1, 2].map(() => cache.getOrSet('new', () => nextTurn().then(work)))),
+  getOrSet: (cache, work) =>
+    Promise.allSettled([1, 2].map(() => cache.getOrSet('new', () => nextIteration().then(work)))),
   withLock: (cache, work) => cache.withLock('job', work),
   setStream: (cache, work) =>
     cache.setStream(

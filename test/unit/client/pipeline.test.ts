@@ -1,4 +1,4 @@
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { Deadlines } from '../../../src/client/base/deadlines.js';
 import { Draft, rawDraft } from '../../../src/client/calls/call.js';
@@ -6,8 +6,8 @@ import { Pipeline } from '../../../src/client/connection/pipeline.js';
 import { Opcode, responseFrame, Status } from '../../../src/protocol/index.js';
 
 /** Longer than a pipeline may leave its socket unread before it writes. */
-const SLOW_TURN_MS = 150;
-const TURNS_MAX = 10;
+const SLOW_ITERATION_MS = 150;
+const ITERATIONS_MAX = 10;
 
 const PAUSE_MS = 15_000;
 const DEADLINE_MS = 8_000;
@@ -52,7 +52,7 @@ it('fails no call because this process paused, whether the call began before or 
   void read('after').finally(ended);
   await expect.poll(() => deadlines.polledAt).toBe(nowMs);
   pipeline.expire();
-  await turn();
+  await nextIteration();
   expect(ended).not.toHaveBeenCalled();
 });
 
@@ -76,7 +76,7 @@ async function writesAfter(keys: readonly string[], deadlineMs?: number): Promis
 
 it('gathers the calls of later ticks until the turn ends, while the node has not responded', async () => {
   expect(await writesAfter(['a', 'b', 'c'])).toEqual([1, 1, 1]);
-  await turn();
+  await nextIteration();
   expect(written.map((part) => part.toString('latin1').at(-1))).toEqual(['a', 'c']);
 });
 
@@ -88,8 +88,8 @@ it('writes at once again after a response', async () => {
 });
 
 it('lets no call wait for others if its deadline is only a few slow turns away', async () => {
-  deadlines.slowTurnMs = SLOW_TURN_MS;
-  expect(await writesAfter(['a', 'b', 'c'], 2 * SLOW_TURN_MS)).toEqual([1, 2, 3]);
+  deadlines.slowIterationMs = SLOW_ITERATION_MS;
+  expect(await writesAfter(['a', 'b', 'c'], 2 * SLOW_ITERATION_MS)).toEqual([1, 2, 3]);
 });
 
 it("sends requests while an app's test has frozen all timers, and moves the clock", async () => {
@@ -103,7 +103,7 @@ it("sends requests while an app's test has frozen all timers, and moves the cloc
   });
   nowMs += PAUSE_MS;
   void read('city:3');
-  for (let turns = 0; turns < TURNS_MAX; turns++) await turn();
+  for (let iterations = 0; iterations < ITERATIONS_MAX; iterations++) await nextIteration();
   expect(written).toHaveLength(1);
 });
 
@@ -113,9 +113,9 @@ it('reads its socket before it writes after a pause, even if bytes from before t
   void read('city:3');
   await flushed();
   expect(written).toEqual([]);
-  await turn();
-  await turn();
-  await turn();
+  await nextIteration();
+  await nextIteration();
+  await nextIteration();
   expect(written).toHaveLength(1);
 });
 
@@ -147,11 +147,11 @@ it('tells when a renewal leaves that had to wait for the connection', async () =
 });
 
 it('sends requests even if every turn of the event loop is slow', async () => {
-  nowMs += SLOW_TURN_MS;
+  nowMs += SLOW_ITERATION_MS;
   void read('city:3');
-  for (let turns = 0; turns < TURNS_MAX; turns++) {
-    await turn();
-    nowMs += SLOW_TURN_MS;
+  for (let iterations = 0; iterations < ITERATIONS_MAX; iterations++) {
+    await nextIteration();
+    nowMs += SLOW_ITERATION_MS;
   }
   expect(Buffer.concat(written).toString()).toContain('city:3');
 });

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { FaultProxy, type ProxyOptions } from '../../../rig/network/proxy.js';
 import { endpointOf } from '../../../src/client/base/address.js';
 
-const PATIENCE = { timeout: 30_000, interval: 5 };
+const POLL_TIMEOUT = { timeout: 30_000, interval: 5 };
 
 function kept(socket: Socket): Socket {
   onTestFinished(() => void socket.destroy());
@@ -51,7 +51,7 @@ test('gives connections to its targets in turn, and follows a change of them', a
 test('stays silent without a target', async () => {
   using proxy = await FaultProxy.open([]);
   const client = dial(proxy).resume();
-  await expect.poll(() => proxy.connections, PATIENCE).toBe(1);
+  await expect.poll(() => proxy.connections, POLL_TIMEOUT).toBe(1);
   await sleep(50);
   expect([client.readyState, client.bytesRead]).toEqual(['open', 0]);
 });
@@ -90,7 +90,7 @@ test('delays one direction, and keeps the order when the delay ends', async () =
   const { proxy, client, server } = await begin({ timer: (...timer) => timers.push(timer) });
   proxy.delayMs.response = 70;
   server.write('first ');
-  await expect.poll(() => timers.map(([, delayMs]) => delayMs), PATIENCE).toEqual([70]);
+  await expect.poll(() => timers.map(([, delayMs]) => delayMs), POLL_TIMEOUT).toEqual([70]);
   await expectToCarry(client, server);
   proxy.delayMs.response = 0;
   await closed(server.end('second'));
@@ -117,7 +117,7 @@ test('a filter drops a chunk, or holds it with all that follows', async () => {
       return verdict;
     };
     client.write(verdict);
-    await expect.poll(() => seen, PATIENCE).toContain(`0 request ${verdict}`);
+    await expect.poll(() => seen, POLL_TIMEOUT).toContain(`0 request ${verdict}`);
   }
   await closed(client.end());
   expect([proxy.held, server.bytesRead]).toEqual([1, 0]);
@@ -134,7 +134,7 @@ test('stops reading while its queue is full, and loses nothing', async () => {
   };
   const sent = randomBytes(24 * 2 ** 20);
   client.end(sent);
-  await expect.poll(() => readBytes, PATIENCE).toBeGreaterThan(16 * 2 ** 20);
+  await expect.poll(() => readBytes, POLL_TIMEOUT).toBeGreaterThan(16 * 2 ** 20);
   await sleep(50);
   expect(readBytes).toBeLessThan(17 * 2 ** 20);
   proxy.release();

@@ -7,7 +7,7 @@
 import type { Budget } from '../budget.js';
 
 export class Calls {
-  #endOfTurn: Promise<void> | undefined;
+  #endOfIteration: Promise<void> | undefined;
 
   constructor(private readonly budget: Budget) {}
 
@@ -15,18 +15,18 @@ export class Calls {
   async run<T>(call: () => Promise<T>): Promise<T> {
     if (!this.budget.tryTake(1)) await this.budget.take(1);
     try {
-      this.#endOfTurn ??= this.#awaitTurn();
-      await this.#endOfTurn;
+      this.#endOfIteration ??= this.#awaitIteration();
+      await this.#endOfIteration;
       return await call();
     } finally {
       this.budget.release(1);
     }
   }
 
-  #awaitTurn(): Promise<void> {
+  #awaitIteration(): Promise<void> {
     return new Promise((resolve) =>
       setImmediate(() => {
-        this.#endOfTurn = undefined;
+        this.#endOfIteration = undefined;
         resolve();
       }),
     );

@@ -31,11 +31,11 @@ export class Renderer {
   #child: ChildProcess | undefined;
   #idle: NodeJS.Timeout | undefined;
 
-  constructor(private readonly turns: Allowance) {}
+  constructor(private readonly permits: Allowance) {}
 
   /** @throws HengeError, HttpError 503, or the signal's reason */
   async render(item: WantedItem, signal: AbortSignal): Promise<Body> {
-    await this.turns.take(1, signal);
+    await this.permits.take(1, signal);
     clearTimeout(this.#idle);
     try {
       this.#child ??= this.#start();
@@ -48,7 +48,7 @@ export class Renderer {
       throw error;
     } finally {
       this.#idle = setTimeout(() => this.close(), IDLE_MS_MAX).unref();
-      this.turns.release(1);
+      this.permits.release(1);
     }
   }
 

@@ -43,7 +43,7 @@ export class Pool implements Siblings {
   readonly #meter = new LoadMeter();
   readonly #children: Child[] = [];
   #own: OwnSide | undefined;
-  #turn = 0;
+  #rotation = 0;
   #saturatedLooks = 0;
   #quietLooks = 0;
   #isWatching = false;
@@ -111,8 +111,8 @@ export class Pool implements Siblings {
 
   /** Gives a new connection to the next server in turn, and closes another one if the node has too many. */
   #accept(socket: Socket): void {
-    this.#turn = (this.#turn + 1) % (this.#children.length + 1);
-    const child = this.#quietLooks < QUIET_LOOKS ? this.#children[this.#turn] : undefined;
+    this.#rotation = (this.#rotation + 1) % (this.#children.length + 1);
+    const child = this.#quietLooks < QUIET_LOOKS ? this.#children[this.#rotation] : undefined;
     if (child?.takesConnections && stopReading(socket)) child.give(socket, true);
     else this.#server.adopt(socket, true);
     this.#limitConnections();

@@ -6,7 +6,7 @@
  * pages. It ends when the thread tells it to, or is gone.
  */
 import type { Socket } from 'node:net';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextIteration } from 'node:timers/promises';
 import type { Login } from '../../auth/authenticator.js';
 import type { Entitled } from '../../auth/roles.js';
 import { Budget, type BudgetName, type Budgets, budgetsOf } from '../budget.js';
@@ -109,8 +109,8 @@ class ServerProcess implements Siblings {
   async #close(): Promise<void> {
     this.surplus = 0;
     // A connection that has just arrived may have brought a request. Sockets are polled before the second turn ends.
-    await nextTurn();
-    await nextTurn();
+    await nextIteration();
+    await nextIteration();
     await this.#server.close();
     process.exit(0);
   }

@@ -2,7 +2,7 @@
  * Answers `usage` and `causes`: this node's items and reads by the shapes of their keys. src/usage/ adds them up.
  * `hash-tag` gives only the part on large slots, which needs no walk.
  */
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextIteration, setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
 import { withoutDatabase } from '../../../client/base/reserved.js';
 import { byteText } from '../../../protocol/index.js';
@@ -102,7 +102,7 @@ class Walks {
     for (let steps = 1, requests = arena.requests(); native.surveyStep(); steps++) {
       const mustRest = steps % STEPS_BETWEEN_RESTS === 0 && requests !== arena.requests();
       if (mustRest) requests = arena.requests();
-      await (mustRest ? sleep(1) : nextTurn());
+      await (mustRest ? sleep(1) : nextIteration());
     }
     return native.takeSurvey();
   }

@@ -31,7 +31,7 @@ afterEach(async () => {
 });
 
 /** Lets 100 ms pass between any two checks of the deadlines, until the call has ended. */
-async function inSlowTurns<T>(call: Promise<T>): Promise<T> {
+async function inSlowIterations<T>(call: Promise<T>): Promise<T> {
   const ended = Promise.allSettled([call]);
   while ((await Promise.race([ended, pass(10)])) === undefined) blockedMs += 90;
   return call;
@@ -46,13 +46,13 @@ async function msUntilFailure(call: Promise<unknown>): Promise<number> {
 
 it('reads from the replica of a silent leader within the deadline', async () => {
   cluster.freeze('a');
-  expect(await inSlowTurns(client.getEntry(key))).toMatchObject({ value: 1, isDegraded: true });
+  expect(await inSlowIterations(client.getEntry(key))).toMatchObject({ value: 1, isDegraded: true });
 });
 
 it('suspects no node that responds, although calls time out', async () => {
   cluster.server('a').intercept = ({ opcode }) => (opcode === Opcode.DELETE ? 'ignore' : 'serve');
-  await inSlowTurns(Promise.all(keys.map((one) => errorOf(client.delete(one)))));
-  expect((await inSlowTurns(client.getEntry(key)))?.isDegraded).toBeFalsy();
+  await inSlowIterations(Promise.all(keys.map((one) => errorOf(client.delete(one)))));
+  expect((await inSlowIterations(client.getEntry(key)))?.isDegraded).toBeFalsy();
 });
 
 it('fails a call right after a block if its node was silent all the time', async () => {

@@ -25,7 +25,7 @@ export class Ticket {
   #waiters: Set<Ticket> | undefined;
   #awaited: Map<Ticket, number> | undefined;
 
-  constructor(readonly turns: Turns) {}
+  constructor(readonly permits: Permits) {}
 
   /** The loads that wait for this one. */
   get waiters(): ReadonlySet<Ticket> {
@@ -42,8 +42,8 @@ export class Ticket {
     this.#awaited.set(inner, (this.#awaited.get(inner) ?? 0) + 1);
     inner.#waiters ??= new Set();
     inner.#waiters.add(this);
-    inner.turns.promote(inner, this);
-    this.turns.update(this);
+    inner.permits.promote(inner, this);
+    this.permits.update(this);
   }
 
   stopWaitingFor(inner: Ticket): void {
@@ -56,15 +56,15 @@ export class Ticket {
   detach(inner: Ticket): void {
     this.#awaited?.delete(inner);
     inner.#waiters?.delete(this);
-    inner.turns.demote(inner, this);
-    this.turns.update(this);
+    inner.permits.demote(inner, this);
+    this.permits.update(this);
   }
 }
 
 const NO_WAITERS: ReadonlySet<Ticket> = new Set();
 const NONE_AWAITED: ReadonlyMap<Ticket, number> = new Map();
 
-export class Turns {
+export class Permits {
   #runningCount = 0;
   /** Running loaders that wait for other loads. */
   readonly #blocked = new Set<Ticket>();
@@ -94,7 +94,7 @@ export class Turns {
 
   /** Gives the load a turn: at once if it returns nothing. Rejects with LOADS_FULL. */
   acquire(ticket: Ticket): Promise<void> | undefined {
-    if (this.isBusy || ticket.waiters.size > 0) return this.#turn(ticket);
+    if (this.isBusy || ticket.waiters.size > 0) return this.#awaitPermit(ticket);
     this.#setRunning(ticket, true);
     return undefined;
   }
@@ -128,7 +128,7 @@ export class Turns {
     this.#admit();
   }
 
-  #turn(ticket: Ticket): Promise<void> {
+  #awaitPermit(ticket: Ticket): Promise<void> {
     const message = `${this.runningMax} loaders are running and ${this.#queued.size} wait`;
     const isFull = this.#queued.size >= QUEUED_MAX && ticket.waiters.size === 0;
     if (isFull) return Promise.reject(new HengeError('LOADS_FULL', message));

@@ -38,7 +38,7 @@ interface Claim {
   phase: 'written' | 'checking' | 'checked' | 'granted';
 }
 
-export class StopTurn {
+export class StopPermit {
   #claim: Claim | undefined;
   /** Why the last claim failed its check. */
   #failure: StopObstacle | undefined;
