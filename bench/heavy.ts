@@ -15,7 +15,7 @@ const SHAPE = { nodes: 2, copies: 1, memoryBytes: 512 * 2 ** 20 };
 const LOAD = { ratePerSecond: 1_000, writeShare: 0.2, ack: 'one', keys: 1_000, writeDeadlineMs: 5_000 } as const;
 
 interface Stage {
-  readonly entries: readonly string[];
+  readonly forwarders: readonly string[];
   readonly ordinary: PacedProcess;
 }
 
@@ -43,21 +43,21 @@ async function openStage(context: Context): Promise<Stage> {
   const henge = ['--redis=127.0.0.1:0', ...(loadAddon().loadLua() ? ['--scripts'] : [])];
   const servers = await startServers(context, HENGE, SHAPE, { henge });
   const cluster = servers.henge as BenchCluster;
-  const entries = [cluster.node('a').redis, cluster.node('b').redis];
-  return { entries, ordinary: await PacedProcess.start(context, cluster.seeds, LOAD) };
+  const forwarders = [cluster.node('a').redis, cluster.node('b').redis];
+  return { forwarders, ordinary: await PacedProcess.start(context, cluster.seeds, LOAD) };
 }
 
 async function measureBeside(context: Context, command: HeavyCommand, stage: Stage): Promise<Measurement[]> {
   const [rounds, durationMs] = context.isQuick ? [1, 1_500] : [3, 4_000];
   const request = command.request();
   const setUp = command.setUp?.();
-  if (setUp !== undefined) await sendToEnd(stage.entries[0] ?? '', setUp);
+  if (setUp !== undefined) await sendToEnd(stage.forwarders[0] ?? '', setUp);
   const [p99, longest]: [number[], number[]] = [[], []];
   for (let round = 0; round < rounds; round++) {
     await stage.ordinary.mark();
     for (const untilMs = performance.now() + durationMs; performance.now() < untilMs; ) {
-      for (const entry of stage.entries) {
-        const reply = await sendToEnd(entry, request);
+      for (const forwarder of stage.forwarders) {
+        const reply = await sendToEnd(forwarder, request);
         if (!reply.endsWith(command.replyEnd)) throw new Error(`${command.name} got a reply that ends with ${reply}`);
       }
     }

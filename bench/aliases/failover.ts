@@ -62,7 +62,7 @@ async function killFigures(context: Context, ...[registry, role]: Parameters<typ
   const id = `failover.kill${registry === 'etcd' ? '.etcd' : ''}${role === 'coordinator' ? '.coordinator' : ''}`;
   return [
     ...callFigures(id, all, 'dead'),
-    figure(`${id}.resumed`, 'ms', Math.max(...orphans.map(({ gapMs }) => gapMs))),
+    figure(`${id}.resumed`, 'ms', Math.max(...orphans.map(({ pauseMs }) => pauseMs))),
     figure(`${id}.slowest`, 'ms', Math.max(...orphans.map(({ slowestMs }) => slowestMs))),
     lost(`${id}.lost.quorum`, quorum),
     lost(`${id}.lost.one`, one),

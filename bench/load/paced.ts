@@ -93,7 +93,7 @@ export interface GroupWrites {
   readonly firstMs: number | null;
   readonly lastMs: number | null;
   /** The longest time without an acknowledged write. */
-  readonly gapMs: number;
+  readonly pauseMs: number;
   /** The longest time that an acknowledged write took. */
   readonly slowestMs: number;
 }
@@ -273,7 +273,7 @@ const stateOf = (found: unknown): State => (found === undefined ? undefined : Nu
 interface GroupTimes {
   firstMs: number;
   lastMs: number;
-  gapMs: number;
+  pauseMs: number;
   slowestMs: number;
 }
 
@@ -309,10 +309,10 @@ class Recorder {
     const nowMs = performance.now() - this.#beganAtMs;
     const group = this.#groups[index];
     if (group === undefined) {
-      this.#groups[index] = { firstMs: nowMs, lastMs: nowMs, gapMs: nowMs, slowestMs: ms };
+      this.#groups[index] = { firstMs: nowMs, lastMs: nowMs, pauseMs: nowMs, slowestMs: ms };
       return;
     }
-    group.gapMs = Math.max(group.gapMs, nowMs - group.lastMs);
+    group.pauseMs = Math.max(group.pauseMs, nowMs - group.lastMs);
     group.slowestMs = Math.max(group.slowestMs, ms);
     group.lastMs = nowMs;
   }
@@ -346,8 +346,8 @@ class Recorder {
       callMs: summary(all),
       groups: this.#groups.map((group) =>
         group === undefined
-          ? { firstMs: null, lastMs: null, gapMs: endMs, slowestMs: 0 }
-          : { ...group, gapMs: Math.max(group.gapMs, endMs - group.lastMs) },
+          ? { firstMs: null, lastMs: null, pauseMs: endMs, slowestMs: 0 }
+          : { ...group, pauseMs: Math.max(group.pauseMs, endMs - group.lastMs) },
       ),
       errors: Object.fromEntries(this.#errors),
       notIssued: this.notIssued,

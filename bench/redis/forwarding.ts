@@ -20,22 +20,22 @@ const SHAPE = { nodes: 2, copies: 1, memoryBytes: 256 * 2 ** 20 };
 export const KEYS = 100_000;
 export const DEPTH = 16;
 const IN_FLIGHT = 512;
-const ENTRY_WEIGHT = 0.001;
-const ENTRY_SLOTS_MAX = SLOTS / 200;
+const FORWARDER_WEIGHT = 0.001;
+const FORWARDER_SLOTS_MAX = SLOTS / 200;
 const MOVE_MS_MAX = 60_000;
 const POLL_MS = 50;
 
 export const forwarding: Case = {
   name: 'forwarding',
   async measure(context) {
-    const { servers, entry, leader } = await startForwarding(context, HENGE);
-    const measurements = [await matchClients(context, entry, leader)];
+    const { servers, forwarder, leader } = await startForwarding(context, HENGE);
+    const measurements = [await matchClients(context, forwarder, leader)];
     if (!isInstalled('redis-benchmark')) {
       context.note('redis-benchmark is not installed: skipped');
       return measurements;
     }
     const sides: [Side, Side] = [
-      { name: 'forwarded', address: entry.redis, servers },
+      { name: 'forwarded', address: forwarder.redis, servers },
       { name: 'direct', address: leader.redis, servers },
     ];
     for (const test of TESTS) {
@@ -50,30 +50,33 @@ export const forwarding: Case = {
 export async function startForwarding(context: Context, program: Program) {
   const servers = await startServers(context, program, SHAPE, { henge: ['--redis=127.0.0.1:0'] });
   const cluster = servers.henge as BenchCluster;
-  const [entry, leader] = [cluster.node('a'), cluster.node('b')];
-  await moveSlotsFrom(entry, cluster);
-  return { servers, entry, leader };
+  const [forwarder, leader] = [cluster.node('a'), cluster.node('b')];
+  await moveSlotsFrom(forwarder, cluster);
+  return { servers, forwarder, leader };
 }
 
-async function moveSlotsFrom(entry: Node, cluster: BenchCluster): Promise<void> {
+async function moveSlotsFrom(forwarder: Node, cluster: BenchCluster): Promise<void> {
   await using client = await Henge.connect({ seeds: [...cluster.seeds] });
-  await cluster.ask(`${entry.name}/weight?value=${ENTRY_WEIGHT}`);
+  await cluster.ask(`${forwarder.name}/weight?value=${FORWARDER_WEIGHT}`);
   const untilMs = performance.now() + MOVE_MS_MAX;
-  while ((await total(client, [entry], 'slots')) > ENTRY_SLOTS_MAX || (await client.topology()).next !== undefined) {
-    if (performance.now() > untilMs) throw new Error(`${entry.name} did not give up its slots`);
+  while (
+    (await total(client, [forwarder], 'slots')) > FORWARDER_SLOTS_MAX ||
+    (await client.topology()).next !== undefined
+  ) {
+    if (performance.now() > untilMs) throw new Error(`${forwarder.name} did not give up its slots`);
     await sleep(POLL_MS);
   }
 }
 
 /** Henge's client with `forward: 'always'` against the same client on its own connection to the leader. */
-async function matchClients(context: Context, entry: Node, leader: Node): Promise<Measurement> {
+async function matchClients(context: Context, forwarder: Node, leader: Node): Promise<Measurement> {
   const id = 'redis.forwarded.client';
   const [rounds, durationMs] = context.isQuick ? [3, 600] : [9, 3_000];
   const traffic = { kind: 'strings', keys: KEYS / 10, leader: leader.name } as const;
   const load = { traffic, inFlight: IN_FLIGHT, warmupMs: durationMs / 2, durationMs, isFilling: true };
   const rates = { always: [] as number[], never: [] as number[] };
   await alternate(['always', 'never'] as const, rounds, async (forward, round) => {
-    const { perSecond } = await runRound({ client: 'henge', seeds: [entry.address], options: { forward } }, load);
+    const { perSecond } = await runRound({ client: 'henge', seeds: [forwarder.address], options: { forward } }, load);
     rates[forward].push(perSecond);
     context.note(`${id} round ${round + 1} forward ${forward}: ${formatNumber(Math.round(perSecond))} /s`);
   });

@@ -34,7 +34,7 @@ import { tellCluster } from './operator.js';
 import { parsePrefix } from './prefixes.js';
 import { withCluster } from './session.js';
 import { bytes, count, numbers, percent, table } from './terminal.js';
-import { gapLines } from './usage/lines.js';
+import { omissionLines } from './usage/lines.js';
 
 /** Commander turns a parsed null into an empty text, so the limits are wrapped. */
 interface SetOptions extends ClusterOptions {
@@ -119,7 +119,7 @@ function listQuotas(options: ClusterOptions): Promise<void> {
     const lines = [
       ...(rows.length > 0 ? table(COLUMNS, cells) : ['no quota is set; henge quota set adds one']),
       ...(estimated.items ? [styleText('dim', '~ estimated from a sample')] : []),
-      ...gapLines(use),
+      ...omissionLines(use),
     ];
     const isOvercommitted = excess !== undefined;
     printResult(options, { quotas: listed, olderNodes, incomplete, estimated, isOvercommitted }, lines.join('\n'));

@@ -73,7 +73,7 @@ export interface Column {
 export const numbers = (...titles: readonly string[]): readonly Column[] =>
   titles.map((title) => ({ title, align: 'right' }));
 
-const GAP = '  ';
+const SPACING = '  ';
 
 /**
  * Lines of a table without rules: titles, then rows, columns two spaces apart. Spare columns are left out until the
@@ -88,7 +88,7 @@ export function table(
     Math.max(widthOf(column.title), ...rows.map((row) => widthOf(row[at] ?? ''))),
   );
   const shown = [...columns.keys()];
-  const width = () => shown.reduce((sum, at) => sum + (widths[at] ?? 0) + GAP.length, -GAP.length);
+  const width = () => shown.reduce((sum, at) => sum + (widths[at] ?? 0) + SPACING.length, -SPACING.length);
   while (width() > room) {
     const spare = shown.findLastIndex((at) => columns[at]?.isSpare);
     if (spare === -1) break;
@@ -97,7 +97,7 @@ export function table(
   const line = (cells: readonly string[]) =>
     shown
       .map((at) => (columns[at]?.align === 'right' ? padStart : padEnd)(cells[at] ?? '', widths[at] ?? 0))
-      .join(GAP)
+      .join(SPACING)
       .trimEnd();
   return [styleText('dim', line(columns.map((column) => column.title))), ...rows.map(line)];
 }

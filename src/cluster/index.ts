@@ -43,8 +43,8 @@ export * from './tables.js';
 export { WorkerCore } from './worker/core.js';
 export { type ClusterSide, Dispatcher } from './worker/dispatcher.js';
 export { DROP_DELAY_MS, logForfeit } from './worker/drops.js';
-export type { ForwardingEntry } from './worker/entry.js';
 export { type ClockReport, type ClusterReport, NO_REPORT, type NodeRole, type WorkerEnv } from './worker/env.js';
+export type { Forwarder } from './worker/forwarder.js';
 export {
   addSlotsByReplicaSet,
   bothBits,

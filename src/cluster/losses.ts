@@ -9,7 +9,7 @@ import type { SlotBits } from '../store/index.js';
 import { countSlots } from './worker/slot-bits.js';
 
 /** Reports with less time between them belong to one incident. */
-const INCIDENT_GAP_MS = 60_000;
+const INCIDENT_QUIET_MS = 60_000;
 const INCIDENTS_MAX = 16;
 /** Two epochs of the largest cluster. */
 const REPORTS_MAX = 256;
@@ -55,7 +55,7 @@ export function withLoss(record: LossRecord, { doubtful, lostOn = [], ...report 
   const isSame = (other: typeof report): boolean => other.node === node && other.epoch === epoch;
   if (record.reports.some((other) => isSame(other) && other.slots >= report.slots)) return record;
   const last = record.incidents.at(-1);
-  const isRecent = last !== undefined && !last.isAcknowledged && atMs - last.atMs < INCIDENT_GAP_MS;
+  const isRecent = last !== undefined && !last.isAcknowledged && atMs - last.atMs < INCIDENT_QUIET_MS;
   const open = isRecent || record.reports.some((other) => other.epoch === epoch) ? last : undefined;
   const reports = [...(open ? record.reports.filter((other) => !isSame(other)) : []), report].slice(-REPORTS_MAX);
   const reported = reports.reduce((sum, other) => sum + other.slots, 0);

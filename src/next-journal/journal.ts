@@ -28,9 +28,9 @@ const APPEND_MS = 1_000;
 /** An instance misses the invalidations of this long before an outage. */
 const POLL_MS = 250;
 /** A younger gap may be an invalidation that is under way. A reader waits for it, at most this often. */
-const GAP_YOUNG_MS = 2_000;
-const GAP_WAITS_MAX = 10;
-const GAP_WAIT_MS = 25;
+const HOLE_YOUNG_MS = 2_000;
+const HOLE_WAITS_MAX = 10;
+const HOLE_WAIT_MS = 25;
 /** The clocks of apps and nodes are expected to differ by less. */
 const SKEW_MS = 1_000;
 /** The least difference between the times of two stamps. */
@@ -185,10 +185,10 @@ export class Journal {
     const clockMs = timeOfStamp(stamp);
     let isSettled = false;
     try {
-      for (let waits = 0; !isSettled && waits <= GAP_WAITS_MAX; waits++) {
-        if (waits > 0) await sleep(GAP_WAIT_MS);
+      for (let waits = 0; !isSettled && waits <= HOLE_WAITS_MAX; waits++) {
+        if (waits > 0) await sleep(HOLE_WAIT_MS);
         this.#take(await keys.get(JOURNAL_KEY, { uncounted: true }));
-        isSettled = completeSince(this.#spans, clockMs) < now() - GAP_YOUNG_MS;
+        isSettled = completeSince(this.#spans, clockMs) < now() - HOLE_YOUNG_MS;
       }
     } finally {
       if (clockMs > this.#clockMs) [this.#clockMs, this.#clockSeenAt] = [clockMs, now()];

@@ -5,7 +5,7 @@ const BYTES_MAX = 128 * 2 ** 20;
 const DUE_BYTES_MAX = 2 ** 20;
 
 interface Waiting<Place> {
-  readonly entries: Buffer;
+  readonly records: Buffer;
   readonly after: Place;
   readonly isGap: boolean;
   readonly dueAtMs: number;
@@ -26,23 +26,23 @@ export class Delayed<Place> {
 
   add(one: Waiting<Place>): void {
     this.#waiting.push(one);
-    this.#bytes += one.entries.length;
+    this.#bytes += one.records.length;
     this.#gaps += Number(one.isGap);
   }
 
   /** Due entries stay until they are dropped. */
   due(nowMs: number): Waiting<Place>[] {
     let [count, bytes] = [0, 0];
-    for (const { entries, dueAtMs } of this.#waiting) {
+    for (const { records, dueAtMs } of this.#waiting) {
       if (bytes >= DUE_BYTES_MAX || (dueAtMs > nowMs && this.#bytes - bytes <= BYTES_MAX)) break;
-      [count, bytes] = [count + 1, bytes + entries.length];
+      [count, bytes] = [count + 1, bytes + records.length];
     }
     return this.#waiting.slice(0, count);
   }
 
   drop(count: number): void {
-    for (const { entries, isGap } of this.#waiting.splice(0, count)) {
-      this.#bytes -= entries.length;
+    for (const { records, isGap } of this.#waiting.splice(0, count)) {
+      this.#bytes -= records.length;
       this.#gaps -= Number(isGap);
     }
   }

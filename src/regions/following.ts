@@ -12,9 +12,9 @@ import type { Version } from '../client/index.js';
 import { LogPosition, type RegionLink } from '../cluster/index.js';
 import type { Bounces } from './bounces.js';
 import { Delayed } from './delayed.js';
-import { entriesIn, gapEntry, positionAfter } from './entries.js';
 import { cursorKey } from './keys.js';
 import { LogReader } from './log-reader.js';
+import { gapRecord, positionAfter, recordsIn } from './log-records.js';
 import type { Origin } from './origin.js';
 import { Plan } from './plan.js';
 import { type Journals, Replayer } from './replay.js';
@@ -106,7 +106,7 @@ export class Following {
 
   /** Clears the shared prefixes for a reason of this cluster's own. */
   async clear(reason: string): Promise<void> {
-    await this.#replay(gapEntry(reason));
+    await this.#replay(gapRecord(reason));
     this.#bell.ring();
   }
 
@@ -151,10 +151,10 @@ export class Following {
       return true;
     }
     if (reading.batches.length === 0) return false;
-    const entries = Buffer.concat(reading.batches.map((batch) => batch.entries));
-    const plan = await this.#replay(entries);
+    const records = Buffer.concat(reading.batches.map((batch) => batch.records));
+    const plan = await this.#replay(records);
     this.#reader.position = reading.batches.reduce(positionAfter, from);
-    await this.#finish(entries, plan);
+    await this.#finish(records, plan);
     return true;
   }
 
@@ -163,16 +163,16 @@ export class Following {
     // The origin may have trimmed its log for another relay of this cluster, which has then moved the cursor.
     await this.#save();
     const end = await this.#reader.look();
-    const entries = gapEntry(reason);
-    const plan = await this.#replay(entries);
+    const records = gapRecord(reason);
+    const plan = await this.#replay(records);
     this.#term = term;
     this.#readAtMs = undefined;
     this.#reader.jumpTo(end);
-    await this.#finish(entries, plan);
+    await this.#finish(records, plan);
   }
 
-  async #replay(entries: Buffer): Promise<Plan> {
-    const plan = new Plan(this.link.prefixes, entriesIn(entries), this.parts.localPrefixes());
+  async #replay(records: Buffer): Promise<Plan> {
+    const plan = new Plan(this.link.prefixes, recordsIn(records), this.parts.localPrefixes());
     await this.#replayer.run(plan);
     for (const key of plan.sets) this.parts.bounces.replayed(key);
     const { replayed, gaps } = this.#counts;
@@ -185,11 +185,11 @@ export class Following {
   }
 
   /** The cursor is saved at once after a clear, which the next relay should not repeat. */
-  async #finish(entries: Buffer, plan: Plan): Promise<void> {
+  async #finish(records: Buffer, plan: Plan): Promise<void> {
     const after = { term: this.#term, position: this.#reader.position as LogPosition };
     const isGap = plan.gap !== undefined;
     if (this.link.delayMs === 0 || isGap) this.#done = after;
-    if (this.link.delayMs > 0) this.#delayed.add({ entries, after, isGap, dueAtMs: nowMs() + this.link.delayMs });
+    if (this.link.delayMs > 0) this.#delayed.add({ records, after, isGap, dueAtMs: nowMs() + this.link.delayMs });
     if (plan.clears.size > 0) await this.#save();
   }
 
@@ -199,7 +199,7 @@ export class Following {
     if (last === undefined) return;
     const plan = new Plan(
       this.link.prefixes,
-      entriesIn(Buffer.concat(due.map(({ entries }) => entries))),
+      recordsIn(Buffer.concat(due.map(({ records }) => records))),
       this.parts.localPrefixes(),
     );
     await this.#replayer.run(plan);
@@ -230,7 +230,7 @@ export class Following {
     }
     this.#delayed = new Delayed();
     const dueAtMs = nowMs() + this.link.delayMs;
-    if (owesClear) this.#delayed.add({ entries: gapEntry('again'), after: this.#done, isGap: true, dueAtMs });
+    if (owesClear) this.#delayed.add({ records: gapRecord('again'), after: this.#done, isGap: true, dueAtMs });
     this.#readAtMs = undefined;
     this.#reader.jumpTo(position);
   }

@@ -7,8 +7,8 @@
 import { z } from 'zod';
 import type { Subscription } from '../client/index.js';
 import type { LogPosition } from '../cluster/index.js';
-import { type Batch, batchIn, isAt, positionAfter } from './entries.js';
 import { batchKey, LOG_PREFIX } from './keys.js';
+import { type Batch, batchIn, isAt, positionAfter } from './log-records.js';
 import { ORIGIN_DEADLINE_MS, type Origin } from './origin.js';
 import { Loops, nowMs, sleep, type Troubles } from './surroundings.js';
 import { type Head, Vault } from './vault.js';
@@ -143,10 +143,10 @@ export class LogReader {
   }
 
   #takePushed(at: LogPosition): Batch[] {
-    for (const [number, { entries }] of this.#pushed) {
+    for (const [number, { records }] of this.#pushed) {
       if (number >= at.number) continue;
       this.#pushed.delete(number);
-      this.#pushedBytes -= entries.length;
+      this.#pushedBytes -= records.length;
     }
     return chainOf(at, (number) => this.#pushed.get(number));
   }
@@ -157,7 +157,7 @@ export class LogReader {
       const batch = event.kind === 'message' ? batchIn(event.value) : undefined;
       if (batch === undefined || this.#pushedBytes >= PUSHED_BYTES_MAX || this.#pushed.has(batch.number)) continue;
       this.#pushed.set(batch.number, batch);
-      this.#pushedBytes += batch.entries.length;
+      this.#pushedBytes += batch.records.length;
       this.onNews();
     }
   }

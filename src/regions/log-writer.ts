@@ -9,8 +9,8 @@
 import { z } from 'zod';
 import type { Version } from '../client/index.js';
 import type { LogPosition } from '../cluster/index.js';
-import { type Batch, batchIn, encodeBatch, isAt, positionAfter } from './entries.js';
 import { batchKey, HEAD_KEY, LOG_PREFIX } from './keys.js';
+import { type Batch, batchIn, encodeBatch, isAt, positionAfter } from './log-records.js';
 import { freshId, nowMs } from './surroundings.js';
 import { DEADLINE_MS, Head, unchanged, type Vault } from './vault.js';
 import { allEnded } from './walks.js';
@@ -41,13 +41,13 @@ export class LogWriter {
   ) {}
 
   /** Appends the entries, if there are any, and renews the head. After an error they may have been appended. */
-  async append(entries: Buffer, completeAtMs: number | undefined): Promise<void> {
+  async append(records: Buffer, completeAtMs: number | undefined): Promise<void> {
     try {
       let isDone = false;
       while (!isDone) {
         const head = await this.#load();
-        const own = { number: head.end.number, id: freshId(this.env.random), previous: head.end.id, entries };
-        const batch = entries.length === 0 ? undefined : await this.#store(own, head.end);
+        const own = { number: head.end.number, id: freshId(this.env.random), previous: head.end.id, records };
+        const batch = records.length === 0 ? undefined : await this.#store(own, head.end);
         isDone = batch === undefined || batch === own;
         await this.#commit(
           batch === undefined ? head.end : positionAfter(head.end, batch),

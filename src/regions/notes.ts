@@ -17,7 +17,7 @@ import { walkAll } from './walks.js';
 const PREFIX = Buffer.from(NOTE_PREFIX);
 /** A hash tag of two bytes and its brace follow the prefix. */
 const BODY_AT = PREFIX.length + 3;
-const ENTRIES_AT = BODY_AT + 8;
+const RECORDS_AT = BODY_AT + 8;
 const LOSS = 'L'.charCodeAt(0);
 /** Notes between being found and being deleted. Further ones stay in the cluster, for a later walk. */
 const KNOWN_BYTES_MAX = 8 * 2 ** 20;
@@ -31,7 +31,7 @@ const NO_VERSION = '0'.repeat(28) as Version;
 export interface Taken {
   readonly keys: readonly Buffer[];
   /** The entries of the ordinary notes. */
-  readonly entries: Buffer;
+  readonly records: Buffer;
   /** Some changes were not noted. */
   readonly hasGap: boolean;
   /** This cluster may have lost acknowledged writes. */
@@ -40,7 +40,7 @@ export interface Taken {
   readonly completeAtMs: number | undefined;
 }
 
-const isGapNote = (key: Buffer): boolean => key.length < ENTRIES_AT;
+const isGapNote = (key: Buffer): boolean => key.length < RECORDS_AT;
 
 export class Notes implements Watcher {
   readonly prefixes = [PREFIX];
@@ -102,8 +102,8 @@ export class Notes implements Watcher {
     const gapNotes = keys.filter(isGapNote);
     for (const key of gapNotes) this.#forget(key);
     const hasLoss = gapNotes.some((key) => key[BODY_AT] === LOSS);
-    const entries = Buffer.concat(keys.map((key) => key.subarray(ENTRIES_AT)));
-    return { keys, entries, hasGap: gapNotes.length > 0, hasLoss, completeAtMs };
+    const records = Buffer.concat(keys.map((key) => key.subarray(RECORDS_AT)));
+    return { keys, records, hasGap: gapNotes.length > 0, hasLoss, completeAtMs };
   }
 
   /**

@@ -2,7 +2,7 @@
 import { databasePrefixes, isReserved, reservedKey, withoutDatabase } from '../client/base/reserved.js';
 import type { SharedPrefix } from '../cluster/index.js';
 import { NoteKind } from '../protocol/index.js';
-import type { Entry } from './entries.js';
+import type { LogRecord } from './log-records.js';
 
 const TAG_MARK = Buffer.from(reservedKey('', 'tag:'));
 const STALE_BYTES = 8;
@@ -34,12 +34,12 @@ export class Plan {
   readonly #shared: readonly { readonly bytes: Buffer; readonly hasLocalSets: boolean }[];
   readonly #local: readonly Buffer[];
 
-  constructor(prefixes: readonly SharedPrefix[], entries: readonly Entry[], localPrefixes: readonly string[] = []) {
+  constructor(prefixes: readonly SharedPrefix[], records: readonly LogRecord[], localPrefixes: readonly string[] = []) {
     this.#local = localPrefixes.map((prefix) => Buffer.from(prefix));
     this.#shared = prefixes
       .map(({ prefix, hasLocalSets }) => ({ bytes: Buffer.from(prefix), hasLocalSets }))
       .sort((a, b) => b.bytes.length - a.bytes.length);
-    for (const entry of entries) if (this.#add(entry)) this.count++;
+    for (const record of records) if (this.#add(record)) this.count++;
   }
 
   /** Whether a link has declared that the key stays in this region. */
@@ -47,7 +47,7 @@ export class Plan {
     return this.#local.some((prefix) => beginsWith(withoutDatabase(key), prefix));
   }
 
-  #add({ kind, bytes }: Entry): boolean {
+  #add({ kind, bytes }: LogRecord): boolean {
     if (kind === NoteKind.SET || kind === NoteKind.CHANGE) return this.#addKey(bytes, kind === NoteKind.SET);
     if (kind === NoteKind.TAG) return this.#addTag(bytes);
     if (kind === NoteKind.CLEAR) return this.#addClear(bytes);

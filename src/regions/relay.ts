@@ -6,9 +6,9 @@ import { type Henge, HengeError } from '../client/index.js';
 import { followersOf, localPrefixesOf, type RegionLink, type RegionsRecord } from '../cluster/index.js';
 import { NoteKind, reasonOf } from '../protocol/index.js';
 import { Bounces } from './bounces.js';
-import { entriesIn, entryOf, gapEntry } from './entries.js';
 import { Following } from './following.js';
 import { REPORT_KEY } from './keys.js';
+import { gapRecord, recordOf, recordsIn } from './log-records.js';
 import { type LogSurroundings, LogWriter } from './log-writer.js';
 import { Notes, type Taken } from './notes.js';
 import type { Origin } from './origin.js';
@@ -134,36 +134,36 @@ export class Relay {
     if (taken.hasLoss) await allEnded(this.#running.map((following) => following.clear(OWN_LOSS)));
     this.#taken = undefined;
     deleteNotes();
-    if (this.#notes.hasMore && taken.entries.length >= BATCH_BYTES / 4) return;
+    if (this.#notes.hasMore && taken.records.length >= BATCH_BYTES / 4) return;
     if (taken.keys.length > 0) await sleep(BATCH_PAUSE_MS);
     if (!this.#notes.hasMore) await this.#bell.wait(BEAT_MS);
   }
 
-  async #append({ entries, hasGap, hasLoss, completeAtMs }: Taken): Promise<void> {
+  async #append({ records, hasGap, hasLoss, completeAtMs }: Taken): Promise<void> {
     const oldMember = this.env.oldMember();
     const gaps: string[] = [];
     if (hasGap) gaps.push(hasLoss ? LOSS : 'it had no room to note all changes');
     if (this.#oldMember !== undefined && oldMember === undefined)
       gaps.push(`its node ${this.#oldMember} ran an older release`);
-    const all = Buffer.concat([entries, ...gaps.map(gapEntry)]);
+    const all = Buffer.concat([records, ...gaps.map(gapRecord)]);
     if (all.length > 0 || completeAtMs !== undefined || nowMs() - this.#beatAtMs >= 2 * BEAT_MS) {
       await this.#appendFitting(all, oldMember === undefined ? completeAtMs : undefined);
       this.#beatAtMs = nowMs();
     }
     this.#oldMember = oldMember;
     if (!this.#bounces.isWatching) return;
-    for (const { kind, bytes } of entriesIn(entries)) if (kind === NoteKind.SET) this.#bounces.logged(bytes);
+    for (const { kind, bytes } of recordsIn(records)) if (kind === NoteKind.SET) this.#bounces.logged(bytes);
   }
 
   /** Nodes may take only small values. An entry that does not fit alone becomes a gap. */
-  async #appendFitting(entries: Buffer, completeAtMs: number | undefined): Promise<void> {
+  async #appendFitting(records: Buffer, completeAtMs: number | undefined): Promise<void> {
     try {
-      await this.#log.append(entries, completeAtMs);
+      await this.#log.append(records, completeAtMs);
     } catch (error) {
       const isUnfit = error instanceof HengeError && ['VALUE_TOO_LARGE', 'OUT_OF_MEMORY'].includes(error.code);
-      if (!isUnfit || entries.length === 0) throw error;
-      const each = entriesIn(entries).map(({ kind, bytes }) => entryOf(kind, bytes));
-      if (each.length === 1) return this.#log.append(gapEntry('it had no room for a change in its log'), completeAtMs);
+      if (!isUnfit || records.length === 0) throw error;
+      const each = recordsIn(records).map(({ kind, bytes }) => recordOf(kind, bytes));
+      if (each.length === 1) return this.#log.append(gapRecord('it had no room for a change in its log'), completeAtMs);
       await this.#appendFitting(Buffer.concat(each.slice(0, each.length >> 1)), undefined);
       await this.#appendFitting(Buffer.concat(each.slice(each.length >> 1)), completeAtMs);
     }

@@ -230,10 +230,10 @@ const WARNINGS = {
 const SLEW_DIVISOR = 10;
 
 function jumpText(storeAheadMs: number): string {
-  const gapMs = Math.abs(storeAheadMs);
-  const [way, gap, end] = storeAheadMs > 0 ? ['back', 'ahead', 'late'] : ['forward', 'behind', 'early'];
-  const cause = `the clock of this machine was set ${way}, and the node's own is still ${duration(gapMs)} ${gap}`;
-  return `${cause}: TTLs end about 10 % ${end} for another ${duration(gapMs * SLEW_DIVISOR)}`;
+  const skewMs = Math.abs(storeAheadMs);
+  const [way, skew, end] = storeAheadMs > 0 ? ['back', 'ahead', 'late'] : ['forward', 'behind', 'early'];
+  const cause = `the clock of this machine was set ${way}, and the node's own is still ${duration(skewMs)} ${skew}`;
+  return `${cause}: TTLs end about 10 % ${end} for another ${duration(skewMs * SLEW_DIVISOR)}`;
 }
 
 export function examine(facts: NodeFacts): HealthReport {

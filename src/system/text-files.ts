@@ -10,7 +10,7 @@ const WINDOWS_1252 = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090
 
 /** Far more than any file of settings. It ends the reading of a log or a device that was named by mistake. */
 const FILE_BYTES_MAX = 16 * 2 ** 20;
-const CHUNK_BYTES = 65_536;
+const BLOCK_BYTES = 65_536;
 
 /** @throws Error if the file cannot be read, is too long, or is not text */
 export const readText = (path: string, bytesMax?: number): string => decodeText(readBounded(path, bytesMax));
@@ -35,12 +35,12 @@ export function stampOf(path: string): string {
 function readBounded(path: string, bytesMax = FILE_BYTES_MAX): Buffer {
   const descriptor = openSync(path, 'r');
   try {
-    const chunks: Buffer[] = [];
-    const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+    const blocks: Buffer[] = [];
+    const block = Buffer.allocUnsafe(BLOCK_BYTES);
     for (let total = 0; total <= bytesMax; ) {
-      const count = readSync(descriptor, chunk);
-      if (count === 0) return Buffer.concat(chunks);
-      chunks.push(Buffer.from(chunk.subarray(0, count)));
+      const count = readSync(descriptor, block);
+      if (count === 0) return Buffer.concat(blocks);
+      blocks.push(Buffer.from(block.subarray(0, count)));
       total += count;
     }
     throw new TooLongError(bytesMax);

@@ -68,22 +68,22 @@ export async function readUsage(
   const failure = [...failures.values()].find((error) => !isOfOldRelease(error));
   if (responses.size === 0 && failure !== undefined) throw failure;
   const explained = await explainMisses(cluster, responses);
-  const gaps = gapsOf({ ...topology, members }, responses, { failures, departed });
+  const omissions = omissionsOf({ ...topology, members }, responses, { failures, departed });
   const copies = Math.max(1, Math.min(topology.rf, topology.members.length));
   const skew = skewOf(topology, responses);
-  return reportOf({ nodes: [...responses.values()], explained, gaps, copies, skew }, pattern, options);
+  return reportOf({ nodes: [...responses.values()], explained, omissions, copies, skew }, pattern, options);
 }
 
 interface Gathered {
   readonly nodes: readonly NodeUsage[];
   readonly explained: readonly ExplainedMiss[];
-  readonly gaps: readonly UsageNote[];
+  readonly omissions: readonly UsageNote[];
   readonly copies: number;
   readonly skew: Skew | undefined;
 }
 
 function reportOf(gathered: Gathered, pattern: GroupPattern, options: UsageOptions): UsageReport {
-  const { nodes, explained, gaps, copies, skew } = gathered;
+  const { nodes, explained, omissions, copies, skew } = gathered;
   const windowMs = windowOf(nodes);
   const { tallies, shown } = showIds(talliesOf(gathered, pattern), pattern.text);
   const rows = [...groupsOf(tallies, { ...options, prefix: pattern.text, shown })];
@@ -99,7 +99,7 @@ function reportOf(gathered: Gathered, pattern: GroupPattern, options: UsageOptio
   const isPartial = pattern.text !== '' || nodes.some((node) => node.isPartial);
   const tombstones = Math.round(sumOf(nodes.map(({ stats }) => stats.tombstones)) / copies);
   const text = `older clients read ${count(whole.unjudged)} tagged values, which count as hits even if invalidated`;
-  const incomplete = [...gaps, ...(whole.unjudged > 0 ? [{ code: 'old-clients', text } as const] : [])];
+  const incomplete = [...omissions, ...(whole.unjudged > 0 ? [{ code: 'old-clients', text } as const] : [])];
   return {
     ...figures,
     internal: { items, bytes },
@@ -145,13 +145,13 @@ function largestOf(nodes: readonly NodeUsage[], pattern: GroupPattern): UsageRep
     }));
 }
 
-function gapsOf(
+function omissionsOf(
   { members, next }: Topology,
   responses: ReadonlyMap<string, NodeUsage>,
   { failures, departed }: { failures: ReadonlyMap<string, HengeError>; departed: ReadonlySet<string> },
 ): UsageNote[] {
   const windowMs = windowOf([...responses.values()]);
-  const gapOf = (name: string): UsageNote | undefined => {
+  const omissionOf = (name: string): UsageNote | undefined => {
     const [uptimeMs, error] = [responses.get(name)?.uptimeMs, failures.get(name)];
     if (departed.has(name)) return { code: 'away', text: `the items and reads of ${name} are missing: it is away` };
     if (error !== undefined) {
@@ -169,7 +169,7 @@ function gapsOf(
     code: 'rebalancing',
     text: 'slots are moving, so a few items may count twice or not at all',
   };
-  return [...members.flatMap(({ name }) => gapOf(name) ?? []), ...(next === undefined ? [] : [moving])];
+  return [...members.flatMap(({ name }) => omissionOf(name) ?? []), ...(next === undefined ? [] : [moving])];
 }
 
 const windowOf = (nodes: readonly NodeUsage[]): number => Math.max(0, ...nodes.map(({ reads }) => reads.spanMs));

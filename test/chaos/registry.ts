@@ -4,9 +4,9 @@ import { cpSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path';
 import type { Etcd } from '../../rig/etcd.js';
 
-const CHUNK = Buffer.alloc(64 * 1024);
+const BLOCK = Buffer.alloc(64 * 1024);
 /** Bounds fillDisk(): 256 MiB, far more than the small disk that a scenario mounts. */
-const CHUNKS_MAX = 4_096;
+const BLOCKS_MAX = 4_096;
 
 export class RegistryHost implements Disposable {
   readonly #folder: string;
@@ -33,7 +33,7 @@ export class RegistryHost implements Disposable {
   fillDisk(): void {
     if (!this.#hasDisk) throw new Error('the registry has no disk of its own that could be filled');
     try {
-      for (let chunk = 0; chunk < CHUNKS_MAX; chunk++) writeFileSync(this.#ballast, CHUNK, { flag: 'a' });
+      for (let block = 0; block < BLOCKS_MAX; block++) writeFileSync(this.#ballast, BLOCK, { flag: 'a' });
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
     }

@@ -16,7 +16,7 @@ import { needed } from './redis-clients/programs.js';
 
 const hasLua = needed(loadAddon().loadLua(), 'Lua', 'apt-get install liblua5.1-0');
 const SCRIPTS = { words: ['--scripts', '--script-timeout=100ms'] };
-const ENTRY = { words: [...SCRIPTS.words, '--redis=127.0.0.1:0'] };
+const FORWARDER = { words: [...SCRIPTS.words, '--redis=127.0.0.1:0'] };
 
 function clientOf(url: string): Redis {
   const redis = new Redis(url).on('error', () => undefined);
@@ -34,7 +34,7 @@ it('henge serve --scripts names the package of a missing library', async () => {
 
 describe.skipIf(!hasLua)('scripts', () => {
   it('are refused and reported while a live member lacks them, also by a new worker', async () => {
-    await using cluster = await TestCluster.startIn({ a: ENTRY }, 'ab', '--workers=1');
+    await using cluster = await TestCluster.startIn({ a: FORWARDER }, 'ab', '--workers=1');
     const redis = clientOf(cluster.node('a').redisUrl);
     const reply = () => redis.eval('return 1', 0).catch(String);
     await expect.poll(reply).toMatch(/ERR Henge does not offer .*\bb\b/);
@@ -44,9 +44,9 @@ describe.skipIf(!hasLua)('scripts', () => {
       await expect.poll(output).toContain('--scripts; it is off on b');
     }
 
-    const entry = cluster.node('a');
-    const replaced = entry.event('worker-ready', entry.log.length);
-    for (const pid of entry.workerPids) process.kill(pid, 'SIGKILL');
+    const forwarder = cluster.node('a');
+    const replaced = forwarder.event('worker-ready', forwarder.log.length);
+    for (const pid of forwarder.workerPids) process.kill(pid, 'SIGKILL');
     await replaced;
     expect(await reply()).toMatch(/ERR Henge does not offer /);
 
@@ -55,7 +55,7 @@ describe.skipIf(!hasLua)('scripts', () => {
   });
 
   it('stay on through a join, a death, a restart and the loss of the registry', async () => {
-    await using cluster = await TestCluster.startIn({ a: ENTRY, b: SCRIPTS, c: SCRIPTS }, 'ab', '--workers=1');
+    await using cluster = await TestCluster.startIn({ a: FORWARDER, b: SCRIPTS, c: SCRIPTS }, 'ab', '--workers=1');
     const redis = clientOf(cluster.node('a').redisUrl);
     // Some of these keys have a leader without a Redis port.
     for (let key = 0; key < 30; key++) expect(await redis.eval("return redis.call('incr', KEYS[1])", 1, key)).toBe(1);

@@ -137,11 +137,11 @@ describe('a node of a cluster with users', () => {
 test('a write is in doubt if its leader is killed, and forwarding resumes when the leader is back', async () => {
   await using cluster = await TestCluster.start('ab', '--lease-ttl=10s');
   await cluster.isInSync();
-  const [entry, leader] = [cluster.node('a'), cluster.node('b')];
+  const [forwarder, leader] = [cluster.node('a'), cluster.node('b')];
   using own = await NodeDoor.open(leader.address);
   const key = await own.ledKey('key:');
-  using named = await forwarding(entry.address, 'b');
-  using byKey = await forwarding(entry.address, '');
+  using named = await forwarding(forwarder.address, 'b');
+  using byKey = await forwarding(forwarder.address, '');
 
   await leader.freeze();
   const responses = [named, byKey].flatMap((door) => [door.set(key, 'value', 'one', 0), door.ask(Opcode.GET, key)]);
@@ -151,9 +151,9 @@ test('a write is in doubt if its leader is killed, and forwarding resumes when t
 
   expect(await Promise.all(responses)).toEqual(['IN_DOUBT', 'NOT_READY', 'IN_DOUBT', 'NOT_READY']);
   expect(await named.set(key, 'value', 'one', DEADLINE_MS)).toBe('NOT_READY');
-  using late = await NodeDoor.open(entry.address);
+  using late = await NodeDoor.open(forwarder.address);
   expect(await late.ask(Opcode.FORWARD, 'b')).toMatch(/^NOT_READY cannot forward to b/);
-  await expect.poll(() => entry.metric('henge_forwarded_in_doubt_total'), POLL_TIMEOUT).toBe(2);
+  await expect.poll(() => forwarder.metric('henge_forwarded_in_doubt_total'), POLL_TIMEOUT).toBe(2);
 
   await cluster.startNode('b');
   await expect.poll(() => named.set(key, 'value', 'one', DEADLINE_MS), POLL_TIMEOUT).toBe('OK');

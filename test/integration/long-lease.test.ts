@@ -29,10 +29,10 @@ test('locks, tags, sessions and Redis commands outlast a silent node', {
     '--redis=127.0.0.1:0',
   );
   await cluster.isInSync();
-  const entry = cluster.node('a');
-  await using direct = await Henge.connect({ seeds: entry.address });
-  await using forwarded = await Henge.connect({ seeds: entry.address, forward: 'always' });
-  const redis = new Redis(`redis://${entry.redis}`);
+  const forwarder = cluster.node('a');
+  await using direct = await Henge.connect({ seeds: forwarder.address });
+  await using forwarded = await Henge.connect({ seeds: forwarder.address, forward: 'always' });
+  const redis = new Redis(`redis://${forwarder.redis}`);
   onTestFinished(() => redis.disconnect());
   await redis.ping();
   const names = Array.from({ length: 30 }, (_, at) => `name${at}`);
@@ -47,7 +47,7 @@ test('locks, tags, sessions and Redis commands outlast a silent node', {
     const saves = names.map((name) => store.set(name, { cookie: {}, name }));
     return [client.invalidateTags(names), ...saves, ...names.map((name) => store.destroy(`old-${name}`))];
   });
-  const command = commandFor(entry.address)('invalidate', ...names);
+  const command = commandFor(forwarder.address)('invalidate', ...names);
   const results = await Promise.allSettled([...calls, ...names.map((name) => redis.get(name))]);
 
   expect(results.flatMap((result, at) => (result.status === 'rejected' ? `${at}: ${result.reason}` : []))).toEqual([]);

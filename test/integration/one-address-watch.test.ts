@@ -125,8 +125,8 @@ test('the near cache stops serving while a target is frozen, although the entry 
 });
 
 test('a watch goes on after a join, a graceful stop of an entry and a kill', LONG, async () => {
-  let entry = 'c';
-  using balancer = await FaultProxy.open(() => [cluster.node(entry).address]);
+  let forwarder = 'c';
+  using balancer = await FaultProxy.open(() => [cluster.node(forwarder).address]);
   await using client = behind(balancer.address);
   const told = await follow(client, 'key:');
   const changes = {
@@ -135,7 +135,7 @@ test('a watch goes on after a join, a graceful stop of an entry and a kill', LON
       await cluster.isInSync();
     },
     stopped: () => {
-      entry = 'a';
+      forwarder = 'a';
       cluster.node('c').signal('SIGTERM');
       return cluster.node('c').ended;
     },

@@ -27,8 +27,8 @@ async function start(rf: number, { main }: Build): Promise<TestCluster> {
 
 async function readsThroughRedis(rf: number, build: Build): Promise<void> {
   const cluster = await start(rf, build);
-  const entry = cluster.node('a');
-  const clients = [1, 2, 3, 4].map(() => new Redis(entry.redisUrl));
+  const forwarder = cluster.node('a');
+  const clients = [1, 2, 3, 4].map(() => new Redis(forwarder.redisUrl));
   onTestFinished(() => {
     for (const client of clients) client.disconnect();
   });
@@ -42,7 +42,7 @@ async function readsThroughRedis(rf: number, build: Build): Promise<void> {
 
   await cluster.node('c').freeze();
   expect(await Promise.all(clients.map(read))).toEqual(expected);
-  await expect.poll(() => entry.metric('henge_redis_degraded_reads_total')).toBeGreaterThan(0);
+  await expect.poll(() => forwarder.metric('henge_redis_degraded_reads_total')).toBeGreaterThan(0);
   await cluster.node('c').kill();
   expect(await Promise.all(clients.map(read))).toEqual(expected);
 }
@@ -57,9 +57,9 @@ describeBuilds([TODAY, ...SCRIPTING_RELEASES], 'with replicas of', (build) => {
 
 test('a client behind one address and the HTTP cache read from replicas too', POLL_TIMEOUT, async () => {
   const cluster = await start(2, TODAY);
-  const entry = cluster.node('a');
-  await using client = await Henge.connect({ seeds: [entry.address], forward: 'always', deadlineMs: 30_000 });
-  const overHttp = async (key: string) => (await fetch(`${entry.http}/v1/cache/${key}`)).text();
+  const forwarder = cluster.node('a');
+  await using client = await Henge.connect({ seeds: [forwarder.address], forward: 'always', deadlineMs: 30_000 });
+  const overHttp = async (key: string) => (await fetch(`${forwarder.http}/v1/cache/${key}`)).text();
   const read = () => Promise.all(KEYS.map((key) => Promise.all([client.get(key), overHttp(key)])));
   const expected = KEYS.map((key) => [key, key]);
   expect(await read()).toEqual(expected);

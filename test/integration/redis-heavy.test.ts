@@ -19,11 +19,11 @@ test.each(HEAVY_COMMANDS.filter(({ needsLua }) => !needsLua))(
   async (command) => {
     const stateOf = (name: string) => [cluster.node(name).workerPids, cluster.topologies(name).length];
     const before = NAMES.map(stateOf);
-    const entries = NAMES.map((name) => new URL(cluster.node(name).redisUrl).host);
+    const forwarders = NAMES.map((name) => new URL(cluster.node(name).redisUrl).host);
     const request = command.request();
-    if (command.setUp !== undefined) await sendToEnd(entries[0] ?? '', command.setUp());
-    for (const entry of entries) {
-      expect((await sendToEnd(entry, request)).slice(-command.replyEnd.length)).toBe(command.replyEnd);
+    if (command.setUp !== undefined) await sendToEnd(forwarders[0] ?? '', command.setUp());
+    for (const forwarder of forwarders) {
+      expect((await sendToEnd(forwarder, request)).slice(-command.replyEnd.length)).toBe(command.replyEnd);
     }
     expect(NAMES.map(stateOf)).toEqual(before);
   },

@@ -14,8 +14,8 @@ test('a replay that missed its deadline gets a longer one', async () => {
   using proxy = await FaultProxy.open(cluster.node('a').address);
   await using cache = await Henge.connect(urlThrough(proxy), { deadlineMs: 20_000, suspectAfterMs: 20_000 });
   await cache.set('shop:1', 'old');
-  const entries = [{ kind: NoteKind.CHANGE, bytes: Buffer.from('shop:1') }];
-  const plan = new Plan([{ prefix: 'shop:', hasLocalSets: false }], entries);
+  const records = [{ kind: NoteKind.CHANGE, bytes: Buffer.from('shop:1') }];
+  const plan = new Plan([{ prefix: 'shop:', hasLocalSets: false }], records);
   const replayer = new Replayer(new Vault(cache));
 
   proxy.delayMs.response = DEADLINE_MS * 1.25;

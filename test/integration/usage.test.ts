@@ -121,17 +121,17 @@ test.for(LATER_RELEASES.filter(({ name }) => name === '1d6234fb'))(
   'nodes and clients of $name make a report incomplete',
   async (release) => {
     await using cluster = await MixedCluster.start(release, 'ab');
-    const gaps = async () => {
+    const omissions = async () => {
       const { incomplete } = JSON.parse((await cluster.command(TODAY, 'usage', '--json')).stdout) as UsageReport;
       return incomplete.map(({ code }) => code);
     };
-    expect(await gaps()).toEqual(['old-node', 'old-node']);
+    expect(await omissions()).toEqual(['old-node', 'old-node']);
     await cluster.restart(TODAY, 'a');
     await using old = await cluster.connect(release);
     const tagged = keys(50, (at) => `product:${at}`);
     await fill(old, tagged, 'v', { tags: ['products'] });
     await old.getMany(tagged);
-    expect(await gaps()).toEqual(['old-node', 'old-clients']);
+    expect(await omissions()).toEqual(['old-node', 'old-clients']);
   },
 );
 

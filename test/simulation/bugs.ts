@@ -76,7 +76,7 @@ const FIRST_SEED: Partial<Record<Mutation, number>> = {
   coldIsWarm: 87,
   countReceivers: 100,
   cursorFirst: 42,
-  entryRepeats: 8,
+  forwarderRepeats: 8,
   floorsUntold: 575,
   forgetInFlight: 9,
   gapNotesIgnored: 5,

@@ -50,11 +50,11 @@ export async function simulateRedisFailover(
   try {
     for (const node of nodes) node.start();
     await schedule.runUntil(START_MS);
-    const [victim, ...entries] = random.shuffled(nodes) as [SimNode, ...SimNode[]];
+    const [victim, ...forwarders] = random.shuffled(nodes) as [SimNode, ...SimNode[]];
     const clients = new Clients(world, random);
-    clients.start(entries);
+    clients.start(forwarders);
     await schedule.runUntil(CLOG_MS);
-    network.direction(victim.name, (entries.at(-1) as SimNode).name).cloggedUntilMs = END_MS;
+    network.direction(victim.name, (forwarders.at(-1) as SimNode).name).cloggedUntilMs = END_MS;
     await schedule.runUntil(FAULT_MS);
     FAULTS[seed % FAULTS.length]?.(victim, world);
     await schedule.runUntil(END_MS);
@@ -81,17 +81,17 @@ class Clients {
   ) {}
 
   /** One writer at the first entry, and a reader at each. */
-  start(entries: readonly SimNode[]): void {
-    this.#repeat('writer', entries[0] as SimNode, ({ open }) =>
+  start(forwarders: readonly SimNode[]): void {
+    this.#repeat('writer', forwarders[0] as SimNode, ({ open }) =>
       open > 0 ? [] : this.#keys.map((key) => this.#append(key)),
     );
-    for (const entry of entries) this.#repeat(`reader-${entry.name}`, entry, () => [this.#read()]);
+    for (const forwarder of forwarders) this.#repeat(`reader-${forwarder.name}`, forwarder, () => [this.#read()]);
   }
 
-  #repeat(name: string, entry: SimNode, draw: (client: RedisClient) => Call[]): void {
+  #repeat(name: string, forwarder: SimNode, draw: (client: RedisClient) => Call[]): void {
     const { schedule } = this.world;
     const client = new RedisClient(this.world, name, this.random.fork(), this.#run);
-    schedule.after(PAUSE_MS / 2, () => client.move(entry));
+    schedule.after(PAUSE_MS / 2, () => client.move(forwarder));
     schedule.every(PAUSE_MS, () => {
       const calls = schedule.nowMs >= START_MS + PAUSE_MS && schedule.nowMs < LAST_CALL_MS ? draw(client) : [];
       if (calls.length > 0) client.send(calls);

@@ -46,7 +46,7 @@ export async function simulateRedisWrites(
 
 async function play(world: World, random: Random): Promise<void> {
   const { schedule, network } = world;
-  const [victim, entry, other] = random.shuffled(world.nodes) as [SimNode, SimNode, SimNode];
+  const [victim, forwarder, other] = random.shuffled(world.nodes) as [SimNode, SimNode, SimNode];
   const pass = (ms = STEP_MS) => schedule.runUntil(schedule.nowMs + ms);
   const open = ({ redisAddress }: SimNode): RedisConnection => {
     const connection = new RedisConnection(random.fork());
@@ -54,8 +54,8 @@ async function play(world: World, random: Random): Promise<void> {
     return connection;
   };
   // On one connection, these would wait for each other.
-  const early = ['DEL deleted', 'SET set old', 'INCR counted'].map((script) => [open(entry), script] as const);
-  const [purger, updater, quitter, witness] = [open(entry), open(entry), open(entry), open(other)];
+  const early = ['DEL deleted', 'SET set old', 'INCR counted'].map((script) => [open(forwarder), script] as const);
+  const [purger, updater, quitter, witness] = [open(forwarder), open(forwarder), open(forwarder), open(other)];
   const ask = async (script: string): Promise<Reply[]> => {
     const replies = send(witness, script);
     await pass();
@@ -69,7 +69,7 @@ async function play(world: World, random: Random): Promise<void> {
   send(quitter, 'PUBLISH channel hello');
   await ask('SET purged old; SET updated old');
 
-  network.direction(victim.name, entry.name).cloggedUntilMs = END_MS;
+  network.direction(victim.name, forwarder.name).cloggedUntilMs = END_MS;
   for (const [connection, script] of early) send(connection, script);
   await pass();
   expect(await ask('SET deleted new; SET set new'), all('OK', 'OK'), 'the later writes failed');

@@ -70,6 +70,6 @@ export function findGenerator(): string | undefined {
 async function start(context: CompareContext, program: Program) {
   const forwarding = program.product === 'henge' ? await startForwarding(context, program) : undefined;
   const servers = forwarding?.servers ?? (await startServers(context, program, ALONE));
-  const side: Side = { name: program.name, address: forwarding?.entry.redis ?? servers.seeds[0] ?? '', servers };
+  const side: Side = { name: program.name, address: forwarding?.forwarder.redis ?? servers.seeds[0] ?? '', servers };
   return { contender: contenderUnder('redis-benchmark', servers), side };
 }

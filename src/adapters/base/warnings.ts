@@ -15,7 +15,7 @@ import { rootReasonOf } from '../../protocol/failure.js';
 export type WarningCode = `HENGE_${string}`;
 
 /** Calls fail and succeed in turn while a part of the cluster is down. Failures this close are one outage. */
-const OUTAGE_GAP_MS = 60_000;
+const OUTAGE_QUIET_MS = 60_000;
 /** Bounds the memory if an app makes stores with ever new settings. The oldest text is forgotten. */
 const TEXTS_MAX = 100;
 /** An error ends with its operation and node, which differ within one outage. */
@@ -96,12 +96,12 @@ export class Warnings {
 
   #outage(error: unknown): void {
     const now = performance.now();
-    const isNew = this.#hasRecovered && now - this.#failedAt >= OUTAGE_GAP_MS;
+    const isNew = this.#hasRecovered && now - this.#failedAt >= OUTAGE_QUIET_MS;
     this.#failedAt = now;
     this.#hasRecovered = false;
     if (!isNew) return;
     const text = `the cache is unavailable; check that it runs, and its address: ${rootReasonOf(error)}`;
-    this.#tell('HENGE_OUTAGE', text, OUTAGE_GAP_MS);
+    this.#tell('HENGE_OUTAGE', text, OUTAGE_QUIET_MS);
   }
 
   #tell(code: WarningCode, message: string, quietMs: number): void {

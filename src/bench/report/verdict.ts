@@ -11,7 +11,7 @@ import { asPrinted, counted, formatFigure, formatInterval, formatRatio } from '.
 
 const SLOW_JOIN_RATIO = 1.5;
 /** A note on cases that are missing. They may be losses, so the count must not stand without it. */
-const GAP = /failed and is missing|(was|were) not measured/;
+const MISSING = /failed and is missing|(was|were) not measured/;
 const OUTCOME_OF = { above: 'win', below: 'loss', equal: 'tie', inconclusive: 'inconclusive' } as const;
 
 export interface Verdict {
@@ -228,7 +228,7 @@ function warningsOf(report: Report): string[] {
   const withoutHenge = expected.filter((measured) => findingOf(report, measured) === undefined);
   return [
     ...(report.isQuick ? ['This is a quick run: its rounds are too short and too few for a claim.'] : []),
-    ...(report.notes ?? []).filter((note) => GAP.test(note)),
+    ...(report.notes ?? []).filter((note) => MISSING.test(note)),
     ...slowJoinWarnings(report, isHenge),
     ...report.cases.flatMap(({ title, failures = {} }) =>
       Object.entries(failures)

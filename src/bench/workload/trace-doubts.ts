@@ -11,7 +11,7 @@ import { bytesOf, isMissing, queryColumnOf } from './trace-names.js';
 
 /** September 2001 in seconds, or a gigabyte. Numbers above it are times if they are close to each other. */
 const EPOCH_MIN = 1e9;
-const GAP_SECONDS_MAX = 3_600;
+const PAUSE_SECONDS_MAX = 3_600;
 const DATE = /^\[?(\d{1,4}[-/.]\w{1,3}[-/.]\d{1,4}|\d\d?:\d\d)/;
 /** Five different sizes are in order by chance in one of 60 files. */
 const STEPS_OF_TIME_MIN = 4;
@@ -108,7 +108,7 @@ function orderOf(sample: readonly Row[], hasRival: boolean, sizeMax: number): 't
   const cells = sample.map(({ fields }) => fields[0] ?? '');
   const numbers = cells.map((cell) => bytesOf(cell) ?? (cell === '' ? Number.NaN : Number(cell.replace(',', '.'))));
   const [first = 0] = numbers;
-  const isNearFirst = (number: number) => Math.abs(number - first) <= numbers.length * GAP_SECONDS_MAX;
+  const isNearFirst = (number: number) => Math.abs(number - first) <= numbers.length * PAUSE_SECONDS_MAX;
   const isEpoch = first > sizeMax || (first < 2 * EPOCH_MIN && numbers.length > 1 && numbers.every(isNearFirst));
   if (isEpoch && numbers.every((number) => number >= EPOCH_MIN)) return 'times';
   if (cells.every((cell, at) => Number.isNaN(numbers[at]) && DATE.test(cell))) return 'times';

@@ -8,7 +8,7 @@ export interface TipRow {
 }
 
 /** The distance between the pointer and the box, in CSS pixels. */
-const GAP = 14;
+const SPACING = 14;
 
 export class Tip {
   readonly #box = part('div', 'tip');
@@ -25,8 +25,8 @@ export class Tip {
     box.replaceChildren(part('strong', '', title), ...rows.map(rowOf));
     box.hidden = false;
     const { clientWidth: width, clientHeight: height } = this.frame;
-    const left = at.x + GAP + box.offsetWidth <= width ? at.x + GAP : at.x - GAP - box.offsetWidth;
-    const top = Math.min(at.y + GAP, height - box.offsetHeight);
+    const left = at.x + SPACING + box.offsetWidth <= width ? at.x + SPACING : at.x - SPACING - box.offsetWidth;
+    const top = Math.min(at.y + SPACING, height - box.offsetHeight);
     box.style.translate = `${Math.max(0, left)}px ${Math.max(0, top)}px`;
   }
 

@@ -6,7 +6,7 @@ import { HengeError } from '../../client/base/errors.js';
 import { type AdapterKeys, isOfSessionStore, originOf } from './adapter-keys.js';
 import { Budget } from './budget.js';
 import { decodedOf, flawOf, hashOf, storedNameOf, stringOf } from './items.js';
-import type { Entry, Ledger } from './ledger.js';
+import type { Ledger, LedgerEntry } from './ledger.js';
 import type { Batch, Reader } from './reader.js';
 import { MISSING, type Reading, skipped } from './reading.js';
 import { type SourceKey, wireOf } from './selection.js';
@@ -26,7 +26,7 @@ export interface CopierParts {
   readonly valueBytesMax: number;
   readonly sessionKeys: SessionKeys;
   readonly isDryRun: boolean;
-  endingOf(key: SourceKey, entry: Entry): Ending;
+  endingOf(key: SourceKey, entry: LedgerEntry): Ending;
 }
 
 /** What an item takes besides its key and value: docs/concepts/memory.md#sizing. */
@@ -95,7 +95,7 @@ export class Copier {
   }
 
   /** Resolves to the key's status. The copy of a key that can no longer be copied is deleted. */
-  async #store(key: SourceKey, entry: Entry, reading: Reading, isText = false): Promise<string> {
+  async #store(key: SourceKey, entry: LedgerEntry, reading: Reading, isText = false): Promise<string> {
     const { writer, ledger, tally, valueBytesMax } = this.parts;
     if (reading.kind !== 'absent' && flawOf(key) !== undefined) return flawOf(key) as string;
     const item = this.#itemOf(reading, isText);

@@ -20,7 +20,7 @@ import {
 import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { Failure } from '../command.js';
-import { type Entry, KEPT_BYTES, KEPT_BYTES_OF_FORMAT_1, type Ledger, millisecondsOf } from './ledger.js';
+import { KEPT_BYTES, KEPT_BYTES_OF_FORMAT_1, type Ledger, type LedgerEntry, millisecondsOf } from './ledger.js';
 
 const MAGIC = 'henge import 3 ';
 /** Formats 1 and 2 lack the start. */
@@ -116,7 +116,7 @@ export class Journal implements Disposable {
   }
 
   /** Adds the entry as it is now. Hot path. */
-  note(entry: Entry): void {
+  note(entry: LedgerEntry): void {
     if (this.#end + RECORD_BYTES_MAX > BLOCK_BYTES) this.flush();
     this.#end = this.ledger.save(entry, this.#block, this.#end);
     this.#records++;

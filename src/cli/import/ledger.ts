@@ -12,7 +12,7 @@ import type { Version } from '../../protocol/index.js';
 import type { SourceKey } from './selection.js';
 
 /** The place of an entry, in units of ALIGNMENT; never 0. Valid until `prune`. */
-export type Entry = number;
+export type LedgerEntry = number;
 
 const [DATABASE_AT, CONFLICT_AT, INTENT_AT, VERSION_AT, CHECKSUM_AT, EXPIRY_AT] = [2, 4, 5, 9, 23, 27];
 const [STATUS_AT, PASS_AT, NAME_AT] = [31, 32, 36];
@@ -25,8 +25,8 @@ export const [NO_COPY, UNKNOWN_COPY] = [0, 1];
 export const LAPSED = 1;
 const CHANGED_ON_BOTH_SIDES = 2;
 const ALIGNMENT = 8;
-const CHUNK_BITS = 19;
-const CHUNK_UNITS = 2 ** CHUNK_BITS;
+const BLOCK_BITS = 19;
+const BLOCK_UNITS = 2 ** BLOCK_BITS;
 const SLOTS_MIN = 1_024;
 const LOAD_MAX = 0.75;
 /** Longer names are cut to this length, which is more than any key that Henge can have. */
@@ -38,29 +38,29 @@ export const millisecondsOf = (version: Version): number => Number.parseInt(vers
 
 export class Ledger {
   size = 0;
-  #chunks: Buffer[] = [];
+  #blocks: Buffer[] = [];
   /** Units in use of each chunk. The first unit stays free, so that no entry is 0. */
   #ends: number[] = [];
   /** Pairs of a hash and an entry. */
   #table = new Uint32Array(2 * SLOTS_MIN);
 
   /** Hot path. */
-  find(key: SourceKey): Entry | undefined {
+  find(key: SourceKey): LedgerEntry | undefined {
     return this.#table[this.#placeOf(key, hashOf(key)) + 1] || undefined;
   }
 
   /** Finds the key's entry, or makes an empty one. Hot path. */
-  add(key: SourceKey): Entry {
+  add(key: SourceKey): LedgerEntry {
     const hash = hashOf(key);
     const place = this.#placeOf(key, hash);
     const found = this.#table[place + 1];
     if (found) return found;
     const length = Math.min(key.name.length, NAME_BYTES_MAX);
     const entry = this.#allocate(unitsOf(length));
-    const [chunk, at] = [this.#chunkOf(entry), offsetOf(entry)];
-    chunk.writeUInt16LE(length, at);
-    chunk.writeUInt16LE(key.database, at + DATABASE_AT);
-    chunk.write(key.name, at + NAME_AT, length, 'latin1');
+    const [block, at] = [this.#blockOf(entry), offsetOf(entry)];
+    block.writeUInt16LE(length, at);
+    block.writeUInt16LE(key.database, at + DATABASE_AT);
+    block.write(key.name, at + NAME_AT, length, 'latin1');
     this.#table[place] = hash;
     this.#table[place + 1] = entry;
     if (++this.size > (this.#table.length / 2) * LOAD_MAX) this.#grow();
@@ -68,129 +68,129 @@ export class Ledger {
   }
 
   /** In the order of their making, with those that are added meanwhile. */
-  *entries(): Generator<Entry> {
-    for (let index = 0; index < this.#chunks.length; index++) {
+  *entries(): Generator<LedgerEntry> {
+    for (let index = 0; index < this.#blocks.length; index++) {
       for (let unit = 1; unit < (this.#ends[index] as number); ) {
-        const entry = index * CHUNK_UNITS + unit;
+        const entry = index * BLOCK_UNITS + unit;
         unit += unitsOf(this.#lengthOf(entry));
         yield entry;
       }
     }
   }
 
-  keyOf(entry: Entry): SourceKey {
-    const [chunk, at] = [this.#chunkOf(entry), offsetOf(entry)];
-    const name = chunk.toString('latin1', at + NAME_AT, at + NAME_AT + this.#lengthOf(entry));
-    return { database: chunk.readUInt16LE(at + DATABASE_AT), name };
+  keyOf(entry: LedgerEntry): SourceKey {
+    const [block, at] = [this.#blockOf(entry), offsetOf(entry)];
+    const name = block.toString('latin1', at + NAME_AT, at + NAME_AT + this.#lengthOf(entry));
+    return { database: block.readUInt16LE(at + DATABASE_AT), name };
   }
 
-  versionOf(entry: Entry): Version {
-    return this.#chunkOf(entry).toString('hex', offsetOf(entry) + VERSION_AT, offsetOf(entry) + CHECKSUM_AT) as Version;
+  versionOf(entry: LedgerEntry): Version {
+    return this.#blockOf(entry).toString('hex', offsetOf(entry) + VERSION_AT, offsetOf(entry) + CHECKSUM_AT) as Version;
   }
 
-  setVersion(entry: Entry, version: Version): void {
-    this.#chunkOf(entry).write(version, offsetOf(entry) + VERSION_AT, 'hex');
+  setVersion(entry: LedgerEntry, version: Version): void {
+    this.#blockOf(entry).write(version, offsetOf(entry) + VERSION_AT, 'hex');
   }
 
   /** Whether the state file needs no record of the key. Hot path. */
-  isBlank(entry: Entry): boolean {
-    const chunk = this.#chunkOf(entry);
+  isBlank(entry: LedgerEntry): boolean {
+    const block = this.#blockOf(entry);
     const from = offsetOf(entry);
-    for (let at = CONFLICT_AT; at < EXPIRY_AT; at++) if (chunk[from + at] !== 0) return false;
+    for (let at = CONFLICT_AT; at < EXPIRY_AT; at++) if (block[from + at] !== 0) return false;
     return true;
   }
 
   /** Makes the entry blank. */
-  forget(entry: Entry): void {
-    this.#chunkOf(entry).fill(0, offsetOf(entry) + CONFLICT_AT, offsetOf(entry) + KEPT_BYTES);
+  forget(entry: LedgerEntry): void {
+    this.#blockOf(entry).fill(0, offsetOf(entry) + CONFLICT_AT, offsetOf(entry) + KEPT_BYTES);
   }
 
   /** The checksum of the source's value when Henge last had the same; for a conflict, when it was last read. */
-  checksumOf(entry: Entry): number {
-    return this.#chunkOf(entry).readUInt32LE(offsetOf(entry) + CHECKSUM_AT);
+  checksumOf(entry: LedgerEntry): number {
+    return this.#blockOf(entry).readUInt32LE(offsetOf(entry) + CHECKSUM_AT);
   }
 
   /** The expiry that this value had at the source, in seconds since 1970. */
-  expiryOf(entry: Entry): number {
-    return this.#chunkOf(entry).readUInt32LE(offsetOf(entry) + EXPIRY_AT);
+  expiryOf(entry: LedgerEntry): number {
+    return this.#blockOf(entry).readUInt32LE(offsetOf(entry) + EXPIRY_AT);
   }
 
-  setCopy(entry: Entry, checksum: number, expiry = 0): void {
-    this.#chunkOf(entry).writeUInt32LE(checksum, offsetOf(entry) + CHECKSUM_AT);
-    this.#chunkOf(entry).writeUInt32LE(expiry, offsetOf(entry) + EXPIRY_AT);
+  setCopy(entry: LedgerEntry, checksum: number, expiry = 0): void {
+    this.#blockOf(entry).writeUInt32LE(checksum, offsetOf(entry) + CHECKSUM_AT);
+    this.#blockOf(entry).writeUInt32LE(expiry, offsetOf(entry) + EXPIRY_AT);
   }
 
   /** A checksum of the write that may have been applied; 0: there is none. */
-  intentOf(entry: Entry): number {
-    return this.#chunkOf(entry).readUInt32LE(offsetOf(entry) + INTENT_AT);
+  intentOf(entry: LedgerEntry): number {
+    return this.#blockOf(entry).readUInt32LE(offsetOf(entry) + INTENT_AT);
   }
 
-  setIntent(entry: Entry, intent: number): void {
-    this.#chunkOf(entry).writeUInt32LE(intent, offsetOf(entry) + INTENT_AT);
+  setIntent(entry: LedgerEntry, intent: number): void {
+    this.#blockOf(entry).writeUInt32LE(intent, offsetOf(entry) + INTENT_AT);
   }
 
   /** An app has written or deleted the key in Henge. */
-  isConflict(entry: Entry): boolean {
-    return this.#chunkOf(entry)[offsetOf(entry) + CONFLICT_AT] !== 0;
+  isConflict(entry: LedgerEntry): boolean {
+    return this.#blockOf(entry)[offsetOf(entry) + CONFLICT_AT] !== 0;
   }
 
   /** The source's value has changed too. */
-  isDiverged(entry: Entry): boolean {
-    return this.#chunkOf(entry)[offsetOf(entry) + CONFLICT_AT] === CHANGED_ON_BOTH_SIDES;
+  isDiverged(entry: LedgerEntry): boolean {
+    return this.#blockOf(entry)[offsetOf(entry) + CONFLICT_AT] === CHANGED_ON_BOTH_SIDES;
   }
 
-  setConflict(entry: Entry, isDiverged = false): void {
-    this.#chunkOf(entry)[offsetOf(entry) + CONFLICT_AT] = isDiverged ? CHANGED_ON_BOTH_SIDES : 1;
+  setConflict(entry: LedgerEntry, isDiverged = false): void {
+    this.#blockOf(entry)[offsetOf(entry) + CONFLICT_AT] = isDiverged ? CHANGED_ON_BOTH_SIDES : 1;
   }
 
   /** A number of tally.ts. */
-  statusOf(entry: Entry): number {
-    return this.#chunkOf(entry)[offsetOf(entry) + STATUS_AT] as number;
+  statusOf(entry: LedgerEntry): number {
+    return this.#blockOf(entry)[offsetOf(entry) + STATUS_AT] as number;
   }
 
   /** The pass in which the key was last compared; 0: not in this run. */
-  passOf(entry: Entry): number {
-    return this.#chunkOf(entry).readUInt32LE(offsetOf(entry) + PASS_AT);
+  passOf(entry: LedgerEntry): number {
+    return this.#blockOf(entry).readUInt32LE(offsetOf(entry) + PASS_AT);
   }
 
-  setCompared(entry: Entry, status: number, pass: number): void {
-    this.#chunkOf(entry)[offsetOf(entry) + STATUS_AT] = status;
-    this.#chunkOf(entry).writeUInt32LE(pass, offsetOf(entry) + PASS_AT);
+  setCompared(entry: LedgerEntry, status: number, pass: number): void {
+    this.#blockOf(entry)[offsetOf(entry) + STATUS_AT] = status;
+    this.#blockOf(entry).writeUInt32LE(pass, offsetOf(entry) + PASS_AT);
   }
 
   /** Writes the kept fields and the name, and returns their end. */
-  save(entry: Entry, to: Buffer, at: number): number {
-    const [chunk, from, length] = [this.#chunkOf(entry), offsetOf(entry), this.#lengthOf(entry)];
+  save(entry: LedgerEntry, to: Buffer, at: number): number {
+    const [block, from, length] = [this.#blockOf(entry), offsetOf(entry), this.#lengthOf(entry)];
     // For so few bytes a loop is faster than Buffer.copy.
-    for (let i = 0; i < KEPT_BYTES; i++) to[at + i] = chunk[from + i] as number;
-    for (let i = 0; i < length; i++) to[at + KEPT_BYTES + i] = chunk[from + NAME_AT + i] as number;
+    for (let i = 0; i < KEPT_BYTES; i++) to[at + i] = block[from + i] as number;
+    for (let i = 0; i < length; i++) to[at + KEPT_BYTES + i] = block[from + NAME_AT + i] as number;
     return at + KEPT_BYTES + length;
   }
 
   /** Reads what `save` wrote. */
   restore(record: Buffer, keptBytes: number): void {
     const entry = this.add({ database: record.readUInt16LE(DATABASE_AT), name: record.toString('latin1', keptBytes) });
-    record.copy(this.#chunkOf(entry), offsetOf(entry), 0, keptBytes);
+    record.copy(this.#blockOf(entry), offsetOf(entry), 0, keptBytes);
     if (keptBytes < KEPT_BYTES) this.setCopy(entry, this.versionOf(entry) === NO_VERSION ? NO_COPY : UNKNOWN_COPY);
   }
 
   /** Frees the memory of all other entries. */
-  prune(isKept: (entry: Entry) => boolean): void {
+  prune(isKept: (entry: LedgerEntry) => boolean): void {
     const kept = new Ledger();
     for (const entry of this.entries()) {
       if (!isKept(entry)) continue;
       const copy = kept.add(this.keyOf(entry));
-      this.#chunkOf(entry).copy(kept.#chunkOf(copy), offsetOf(copy), offsetOf(entry), offsetOf(entry) + NAME_AT);
+      this.#blockOf(entry).copy(kept.#blockOf(copy), offsetOf(copy), offsetOf(entry), offsetOf(entry) + NAME_AT);
     }
-    [this.size, this.#chunks, this.#ends, this.#table] = [kept.size, kept.#chunks, kept.#ends, kept.#table];
+    [this.size, this.#blocks, this.#ends, this.#table] = [kept.size, kept.#blocks, kept.#ends, kept.#table];
   }
 
-  #chunkOf(entry: Entry): Buffer {
-    return this.#chunks[entry >>> CHUNK_BITS] as Buffer;
+  #blockOf(entry: LedgerEntry): Buffer {
+    return this.#blocks[entry >>> BLOCK_BITS] as Buffer;
   }
 
-  #lengthOf(entry: Entry): number {
-    return this.#chunkOf(entry).readUInt16LE(offsetOf(entry));
+  #lengthOf(entry: LedgerEntry): number {
+    return this.#blockOf(entry).readUInt16LE(offsetOf(entry));
   }
 
   /** The place of the key in the table, or the free one that it would get. */
@@ -205,15 +205,15 @@ export class Ledger {
     }
   }
 
-  #allocate(units: number): Entry {
-    if ((this.#ends.at(-1) ?? CHUNK_UNITS) + units > CHUNK_UNITS) {
-      this.#chunks.push(Buffer.alloc(CHUNK_UNITS * ALIGNMENT));
+  #allocate(units: number): LedgerEntry {
+    if ((this.#ends.at(-1) ?? BLOCK_UNITS) + units > BLOCK_UNITS) {
+      this.#blocks.push(Buffer.alloc(BLOCK_UNITS * ALIGNMENT));
       this.#ends.push(1);
     }
-    const index = this.#chunks.length - 1;
+    const index = this.#blocks.length - 1;
     const unit = this.#ends[index] as number;
     this.#ends[index] = unit + units;
-    return index * CHUNK_UNITS + unit;
+    return index * BLOCK_UNITS + unit;
   }
 
   #grow(): void {
@@ -230,7 +230,7 @@ export class Ledger {
   }
 }
 
-const offsetOf = (entry: Entry): number => (entry & (CHUNK_UNITS - 1)) * ALIGNMENT;
+const offsetOf = (entry: LedgerEntry): number => (entry & (BLOCK_UNITS - 1)) * ALIGNMENT;
 const unitsOf = (nameBytes: number): number => Math.ceil((NAME_AT + nameBytes) / ALIGNMENT);
 
 /** FNV-1a, with the high bits folded into the low ones, which choose the place. */

@@ -4,7 +4,7 @@
  */
 import { type AdapterKeys, originOf } from './adapter-keys.js';
 import type { Address } from './address.js';
-import type { Entry, Ledger } from './ledger.js';
+import type { Ledger, LedgerEntry } from './ledger.js';
 import { Scan } from './scan.js';
 import type { Selection, SourceKey } from './selection.js';
 import type { Source } from './source.js';
@@ -31,7 +31,7 @@ export class Pass {
   /** The places that are not scanned to their end. */
   #places: Place[] | undefined;
   #scan: Scan | undefined;
-  readonly #entries: Iterator<Entry>;
+  readonly #entries: Iterator<LedgerEntry>;
   #found: SourceKey[] = [];
   #round: SourceKey[] | undefined;
 

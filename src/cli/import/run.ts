@@ -14,7 +14,7 @@ import { Changes } from './changes.js';
 import { Broken } from './connection.js';
 import { Copier } from './copier.js';
 import type { Journal } from './journal.js';
-import { type Entry, type Ledger, millisecondsOf } from './ledger.js';
+import { type Ledger, type LedgerEntry, millisecondsOf } from './ledger.js';
 import { Pass } from './pass.js';
 import { type Capacity, Reader } from './reader.js';
 import type { Selection, SourceKey } from './selection.js';
@@ -220,7 +220,7 @@ export class Run {
   }
 
   /** Why the source no longer has a key. Without all reports, a passed expiry does not rule out an earlier delete. */
-  #endingOf(key: SourceKey, entry: Entry): Ending {
+  #endingOf(key: SourceKey, entry: LedgerEntry): Ending {
     const { ledger, isFollowing } = this.parts;
     const report = this.#changes.reportOf(originOf(key));
     if (report?.isEviction) return 'evicted';
@@ -275,7 +275,7 @@ export class Run {
   }
 
   /** The source no longer has the key, and Henge's trace of the import's last write no longer counts. */
-  #isForgettable(entry: Entry): boolean {
+  #isForgettable(entry: LedgerEntry): boolean {
     const { ledger } = this.parts;
     if (ledger.passOf(entry) === 0 || !this.tally.isAbsent(entry) || ledger.intentOf(entry) !== 0) return false;
     return millisecondsOf(ledger.versionOf(entry)) < Date.now() - TOMBSTONE_MS;

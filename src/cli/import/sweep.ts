@@ -8,7 +8,7 @@ import { type Henge, HengeError } from '../../client/index.js';
 import { Failure } from '../command.js';
 import { type AdapterKeys, destinationOf, originOf } from './adapter-keys.js';
 import { keyOfStored, PREFIXES, storedNameOf } from './items.js';
-import { type Entry, Ledger, millisecondsOf } from './ledger.js';
+import { Ledger, type LedgerEntry, millisecondsOf } from './ledger.js';
 import { nameOf, type Selection, type SourceKey, wireOf } from './selection.js';
 import type { SessionKeys } from './session-keys.js';
 import { CONFLICT, type Tally } from './tally.js';
@@ -133,7 +133,7 @@ export class Sweep {
     return { done, firstWords };
   }
 
-  #isCompared(entry: Entry | undefined): boolean {
+  #isCompared(entry: LedgerEntry | undefined): boolean {
     return entry !== undefined && this.parts.ledger.passOf(entry) > 0 && !this.parts.ledger.isBlank(entry);
   }
 }

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { destinationOf } from './adapter-keys.js';
 import { COPIED } from './items.js';
-import type { Entry, Ledger } from './ledger.js';
+import type { Ledger, LedgerEntry } from './ledger.js';
 import type { SourceKey } from './selection.js';
 
 export interface Group {
@@ -36,7 +36,7 @@ export class Tally {
 
   constructor(private readonly ledger: Ledger) {}
 
-  record(entry: Entry, status: string, pass: number): void {
+  record(entry: LedgerEntry, status: string, pass: number): void {
     if (!this.#statuses.includes(status) && this.#statuses.length < STATUSES_MAX) this.#statuses.push(status);
     const number = this.#statuses.indexOf(status) & (STATUSES_MAX - 1);
     (this.#counts[this.ledger.statusOf(entry)] as number)--;
@@ -44,7 +44,7 @@ export class Tally {
     this.ledger.setCompared(entry, number, pass);
   }
 
-  isAbsent(entry: Entry): boolean {
+  isAbsent(entry: LedgerEntry): boolean {
     return this.ledger.statusOf(entry) === 0;
   }
 

@@ -23,7 +23,7 @@ import { isProvisional, Limit, type Version } from '../../protocol/index.js';
 import { checksumOf } from './checksum.js';
 import type { Value } from './items.js';
 import type { Journal } from './journal.js';
-import { type Entry, LAPSED, type Ledger, millisecondsOf, NO_COPY, NO_VERSION, UNKNOWN_COPY } from './ledger.js';
+import { LAPSED, type Ledger, type LedgerEntry, millisecondsOf, NO_COPY, NO_VERSION, UNKNOWN_COPY } from './ledger.js';
 import type { Losses } from './losses.js';
 import type { Reading } from './reading.js';
 import { isLogout, type SessionKeys } from './session-keys.js';
@@ -44,7 +44,7 @@ export type Outcome = 'equal' | 'written' | 'deleted' | 'conflict' | 'purged' | 
 export type Ending = 'deleted' | 'expired' | 'evicted' | 'unknown';
 
 interface Wish {
-  readonly entry: Entry;
+  readonly entry: LedgerEntry;
   readonly key: string | Buffer;
   /** Undefined: the key is to be absent. */
   readonly item: Item | undefined;
@@ -327,7 +327,7 @@ export class Writer {
   }
 
   /** Recognizes the import's own write, whose answer was lost. */
-  #recover(entry: Entry, held: Held): void {
+  #recover(entry: LedgerEntry, held: Held): void {
     const intent = this.parts.ledger.intentOf(entry);
     if (intent === NO_INTENT || intent !== (held.isPresent ? checksumOf(held) : DELETION)) return;
     const own = this.parts.ledger.versionOf(entry);
@@ -336,7 +336,7 @@ export class Writer {
   }
 
   /** The intended write has this version. */
-  #settle(entry: Entry, version: Version, expiry?: number): void {
+  #settle(entry: LedgerEntry, version: Version, expiry?: number): void {
     const { ledger, journal } = this.parts;
     const intent = ledger.intentOf(entry);
     ledger.setVersion(entry, version);
@@ -352,7 +352,7 @@ export class Writer {
     return 'equal';
   }
 
-  #noteCopy(entry: Entry, checksum: number, expiry: number): void {
+  #noteCopy(entry: LedgerEntry, checksum: number, expiry: number): void {
     const { ledger, journal } = this.parts;
     if (checksum === ledger.checksumOf(entry) && expiry === ledger.expiryOf(entry)) return;
     ledger.setCopy(entry, checksum, expiry);
@@ -360,7 +360,7 @@ export class Writer {
   }
 
   /** The key stays the app's, also when Henge has forgotten the app's write. */
-  #yield(entry: Entry, held: Held): void {
+  #yield(entry: LedgerEntry, held: Held): void {
     const { ledger, journal } = this.parts;
     ledger.setConflict(entry);
     ledger.setIntent(entry, NO_INTENT);

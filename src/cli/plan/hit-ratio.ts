@@ -26,9 +26,11 @@ export function hitRatioAfter(
 ): HitRatioOutlook {
   if (usage instanceof Error) return unknown([{ code: 'no-answer', text: usage.message }]);
   const { curve, curveNotes, incomplete } = usage;
-  const gaps = incomplete.filter(({ code }) => ['old-node', 'no-answer', 'away'].includes(code));
+  const omissions = incomplete.filter(({ code }) => ['old-node', 'no-answer', 'away'].includes(code));
   if (curve.length === 0) {
-    return unknown(gaps.length > 0 ? gaps : [{ code: 'little-traffic', text: 'too little traffic for a prediction' }]);
+    return unknown(
+      omissions.length > 0 ? omissions : [{ code: 'little-traffic', text: 'too little traffic for a prediction' }],
+    );
   }
   const [before, after] = [placesOf(nodes, memories, 'Before'), placesOf(nodes, memories, 'After')];
   const usual = sumOf(before.map(({ share, bytesPerCopy }) => share * bytesPerCopy));
@@ -43,7 +45,7 @@ export function hitRatioAfter(
       ...(nodes.some(({ weightBefore }) => weightBefore === undefined) ? [ASSUMED_MEMORY] : []),
       ...(after.some(({ bytesPerCopy }) => isBeyond(bytesPerCopy / usual)) ? [BEYOND_CURVE] : []),
       ...curveNotes,
-      ...gaps,
+      ...omissions,
     ],
   };
 }

@@ -49,7 +49,7 @@ export function usageLines(report: UsageReport, prefix = ''): string[] {
     [...(rows.length === 0 ? [] : table(COLUMNS, rows)), ...footnotes.map((text) => styleText('dim', text))],
     quotaLines(report),
     curveLines(report),
-    [...gapLines(report), ...findings.map(({ text }) => text)],
+    [...omissionLines(report), ...findings.map(({ text }) => text)],
   );
 }
 
@@ -60,7 +60,7 @@ export function largestLines(report: UsageReport): string[] {
     key + (isChunked ? styleText('dim', '  in chunks') : ''),
   ]);
   const lines = rows.length === 0 ? ['no items'] : table([...numbers('value', 'TTL'), { title: 'key' }], rows);
-  return sections(lines, gapLines(report));
+  return sections(lines, omissionLines(report));
 }
 
 /** Says how to look behind the `*` of the largest group that has one. */
@@ -107,7 +107,7 @@ function missesText({ misses, reads, hits }: UsageFigures): string {
 }
 
 const shareText = (share: number | null): string => (share === null ? '–' : `${Math.round(100 * share)} %`);
-export const gapLines = ({ incomplete }: Pick<UsageReport, 'incomplete'>): string[] =>
+export const omissionLines = ({ incomplete }: Pick<UsageReport, 'incomplete'>): string[] =>
   incomplete.map(({ text }) => styleText('yellow', `incomplete: ${text}`));
 const sections = (...all: readonly string[][]): string[] =>
   all.filter((lines) => lines.length > 0).flatMap((lines, at) => (at === 0 ? lines : ['', ...lines]));

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Henge } from '../../client/index.js';
 import { type ClusterReport, readCluster } from '../report.js';
 
-const POLL_GAP_MS = 500;
+const POLL_INTERVAL_MS = 500;
 /** Nodes answer within milliseconds. After this time one of them is silent, and the report waits for its deadline. */
 const SILENT_MS = 1_000;
 /** A node that uses less of its memory has no reason to evict. Its evictions excuse no missing key. */
@@ -78,7 +78,7 @@ export class Watch {
     while (!this.#stop.signal.aborted) {
       await this.#read();
       // An abort rejects the sleep; the condition then ends the loop.
-      await sleep(POLL_GAP_MS, undefined, { signal: this.#stop.signal }).catch(() => undefined);
+      await sleep(POLL_INTERVAL_MS, undefined, { signal: this.#stop.signal }).catch(() => undefined);
     }
   }
 

@@ -41,7 +41,7 @@ export type AwaitPermit = () => Promise<boolean>;
 
 /** Reads of a wrong value before it counts as lost. They take half a second, far longer than any replica may lag. */
 const LOOKS = 5;
-const LOOK_GAP_MS = 100;
+const LOOK_INTERVAL_MS = 100;
 /** Reads without an answer before the last value seen decides. */
 const FAILED_LOOKS_MAX = 50;
 
@@ -119,7 +119,7 @@ export class Writer {
 
   async #lookPatiently(key: OwnKey, looks: number): Promise<boolean> {
     for (let look = 0; look < looks; look++) {
-      if (look > 0) await this.world.sleep(LOOK_GAP_MS);
+      if (look > 0) await this.world.sleep(LOOK_INTERVAL_MS);
       if (await this.#look(key)) return true;
     }
     return false;
@@ -187,7 +187,7 @@ export class Writer {
     const first = found;
     let [looks, failedLooks] = [0, 0];
     while (looks < LOOKS && failedLooks < FAILED_LOOKS_MAX) {
-      await this.world.sleep(LOOK_GAP_MS);
+      await this.world.sleep(LOOK_INTERVAL_MS);
       const again = await this.#call('read', () => this.clients.reader.getEntry(key.name));
       if (again.kind === 'failed') {
         failedLooks++;

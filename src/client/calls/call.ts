@@ -202,7 +202,7 @@ export function rawDraft(opcode: number, deadlineMs: number, value?: Buffer): Dr
 }
 
 /** Memory for frames, which are written one after the other. */
-export class Chunk {
+export class FrameBuffer {
   readonly bytes: Buffer;
   readonly view: DataView;
   /** Where the next frame goes. */
@@ -283,19 +283,19 @@ export class Call {
   declare readonly followUp: FollowUp | undefined;
   /** Milliseconds on the client's clock. */
   declare deadlineAt: number;
-  declare chunk: Chunk;
+  declare buffer: FrameBuffer;
   declare private resolve: Resolve;
   declare private reject: Reject;
 
   constructor(
     request: Pick<Draft, 'resultKind' | 'opcode' | 'decoder' | 'marks'> & Partial<Pick<Draft, 'followUp' | 'tracker'>>,
     deadlineAt: number,
-    chunk: Chunk,
+    buffer: FrameBuffer,
     resolve: Resolve,
     reject: Reject,
   ) {
     this.deadlineAt = deadlineAt;
-    this.chunk = chunk;
+    this.buffer = buffer;
     this.resolve = resolve;
     this.reject = reject;
     this.resultKind = request.resultKind;
@@ -364,8 +364,8 @@ export class Call {
   }
 
   /** Whether this read has the flags, the purpose and the key of the read that starts there. */
-  equalsRead({ bytes, view }: Chunk, start: number): boolean {
-    const own = this.chunk.bytes;
+  equalsRead({ bytes, view }: FrameBuffer, start: number): boolean {
+    const own = this.buffer.bytes;
     if (own[this.start + FLAGS_AT] !== bytes[start + FLAGS_AT] || this.bytes !== view.getUint32(start, true) + 4) {
       return false;
     }
@@ -384,7 +384,7 @@ export class Call {
     else {
       this.sharers.push({ resolve, reject, deadlineAt });
       const deadlineMs = Math.min(sharer.deadlineAt - this.sentAt, 0xffff);
-      this.chunk.view.setUint16(this.start + DEADLINE_AT, deadlineMs, true);
+      this.buffer.view.setUint16(this.start + DEADLINE_AT, deadlineMs, true);
       Object.assign(this, sharer);
     }
     return this.sharers;
@@ -393,8 +393,8 @@ export class Call {
   /** Makes the node count this unsent read once more. The frame's count wraps, and a report carries the rest. */
   private countCaller(): void {
     if (this.purpose !== Purpose.APP && this.purpose !== Purpose.APP_STALE) return;
-    const byte = this.chunk.view.getUint8(this.start + PURPOSE_AT) + (1 << Purpose.COUNT_SHIFT);
-    this.chunk.view.setUint8(this.start + PURPOSE_AT, byte);
+    const byte = this.buffer.view.getUint8(this.start + PURPOSE_AT) + (1 << Purpose.COUNT_SHIFT);
+    this.buffer.view.setUint8(this.start + PURPOSE_AT, byte);
     if (byte > 0xff) this.unreported += CALLERS_MAX;
     this.reportCallers();
   }
@@ -407,12 +407,12 @@ export class Call {
   }
 
   get purpose(): number {
-    return this.chunk.view.getUint8(this.start + PURPOSE_AT) & Purpose.MASK;
+    return this.buffer.view.getUint8(this.start + PURPOSE_AT) & Purpose.MASK;
   }
 
   /** When the frame was handed to a pipeline, to the millisecond; wrong for deadlines beyond 65 seconds. */
   get sentAt(): number {
-    return this.deadlineAt - this.chunk.view.getUint16(this.start + DEADLINE_AT, true);
+    return this.deadlineAt - this.buffer.view.getUint16(this.start + DEADLINE_AT, true);
   }
 
   get isWrite(): boolean {
@@ -420,7 +420,7 @@ export class Call {
   }
 
   get flags(): number {
-    return this.chunk.view.getUint8(this.start + FLAGS_AT);
+    return this.buffer.view.getUint8(this.start + FLAGS_AT);
   }
 
   /** The bit of `Feature` that its node needs; 0: none. */
@@ -438,12 +438,12 @@ export class Call {
    * read.
    */
   get level(): number {
-    return this.chunk.view.getUint8(this.start + FLAGS_AT) & RequestFlag.LEVEL_MASK;
+    return this.buffer.view.getUint8(this.start + FLAGS_AT) & RequestFlag.LEVEL_MASK;
   }
 
   set level(level: number) {
-    const flags = this.chunk.view.getUint8(this.start + FLAGS_AT);
-    this.chunk.view.setUint8(this.start + FLAGS_AT, (flags & ~RequestFlag.LEVEL_MASK) | level);
+    const flags = this.buffer.view.getUint8(this.start + FLAGS_AT);
+    this.buffer.view.setUint8(this.start + FLAGS_AT, (flags & ~RequestFlag.LEVEL_MASK) | level);
   }
 
   /** A read that other copies may answer if the leader cannot. A read at `quorum` is always answered by the leader. */
@@ -470,21 +470,21 @@ export class Call {
     this.marks |= Mark.HAS_PARTS;
     const resolve = onResponse as Resolve;
     const request = { resultKind: ResultKind.PART, opcode: this.opcode, decoder: undefined, marks: 0 };
-    const part = new Call(request, this.deadlineAt, this.chunk, resolve, failed);
+    const part = new Call(request, this.deadlineAt, this.buffer, resolve, failed);
     part.start = this.start;
     part.bytes = this.bytes;
     part.detach();
     part.level = level;
-    if (!isCounted) part.chunk.view.setUint8(PURPOSE_AT, Purpose.OWN);
+    if (!isCounted) part.buffer.view.setUint8(PURPOSE_AT, Purpose.OWN);
     const forComparison = level === ReadFlag.DEGRADED ? RequestFlag.COMPARED : 0;
-    const flags = part.chunk.view.getUint8(FLAGS_AT);
-    part.chunk.view.setUint8(FLAGS_AT, flags | RequestFlag.WANT_META | forComparison);
+    const flags = part.buffer.view.getUint8(FLAGS_AT);
+    part.buffer.view.setUint8(FLAGS_AT, flags | RequestFlag.WANT_META | forComparison);
     return part;
   }
 
   /** Makes a new call of this one, to be sent to another node. Late answers to this one are ignored. */
   takeOver(): Call {
-    const heir = new Call(this, this.deadlineAt, this.chunk, this.resolve, this.reject);
+    const heir = new Call(this, this.deadlineAt, this.buffer, this.resolve, this.reject);
     heir.attempts = this.attempts;
     heir.sharers = this.sharers;
     heir.observer = this.observer;
@@ -499,23 +499,23 @@ export class Call {
 
   /** The key in the frame: a view, not a copy. */
   get key(): Buffer {
-    const keyBytes = this.chunk.view.getUint16(this.start + 12, true);
-    const keyAt = this.start + REQUEST_HEADER_BYTES + this.chunk.view.getUint8(this.start + 14);
-    return this.chunk.bytes.subarray(keyAt, keyAt + keyBytes);
+    const keyBytes = this.buffer.view.getUint16(this.start + 12, true);
+    const keyAt = this.start + REQUEST_HEADER_BYTES + this.buffer.view.getUint8(this.start + 14);
+    return this.buffer.bytes.subarray(keyAt, keyAt + keyBytes);
   }
 
   get valueBytes(): number {
-    const { view } = this.chunk;
+    const { view } = this.buffer;
     return this.bytes - REQUEST_HEADER_BYTES - view.getUint8(this.start + 14) - view.getUint16(this.start + 12, true);
   }
 
   /** Copies the frame to memory of its own, so that the call can wait while its chunk is reused. */
   detach(): void {
-    const own = new Chunk(this.bytes);
-    this.chunk.bytes.copy(own.bytes, 0, this.start, this.start + this.bytes);
+    const own = new FrameBuffer(this.bytes);
+    this.buffer.bytes.copy(own.bytes, 0, this.start, this.start + this.bytes);
     own.end = this.bytes;
     own.isRetired = true;
-    this.chunk = own;
+    this.buffer = own;
     this.start = 0;
   }
 }

@@ -13,7 +13,7 @@
 
 import { isWrite, Opcode, Purpose, REQUEST_HEADER_BYTES, RequestFlag } from '../../protocol/index.js';
 import type { Deadlines } from '../base/deadlines.js';
-import type { Call, Chunk, Draft, Reject, Resolve, Sharer } from './call.js';
+import type { Call, Draft, FrameBuffer, Reject, Resolve, Sharer } from './call.js';
 
 /** As many reads as getMany has in flight. After so many distinct ones the table begins anew. */
 const ENTRIES_MAX = 4_096;
@@ -50,21 +50,21 @@ export class SharedReads {
    *
    * Hot path: the key's hash and a look at its bucket, without allocation.
    */
-  join(draft: Draft, chunk: Chunk): Promise<unknown> | undefined {
+  join(draft: Draft, buffer: FrameBuffer): Promise<unknown> | undefined {
     this.#isShareable =
       draft.opcode === Opcode.GET && ((draft.flags & RequestFlag.LEASE) === 0 || draft.encoding !== Purpose.OWN);
     this.#last = 0;
     this.#dropSent();
     if (!this.#isShareable) {
-      if (this.#count > 0 && isWrite(draft.opcode)) this.#heads[bucketOf(keyHashOf(chunk))] = 0;
+      if (this.#count > 0 && isWrite(draft.opcode)) this.#heads[bucketOf(keyHashOf(buffer))] = 0;
       return undefined;
     }
-    const hash = keyHashOf(chunk);
+    const hash = keyHashOf(buffer);
     this.#hash = hash;
     for (let entry = this.#heads[bucketOf(hash)] as number; entry !== 0; entry = this.#next[entry] as number) {
       if (this.#hashes[entry] !== hash) continue;
       const call = this.#calls[entry] as Call;
-      if (!call.isUnsent || call.resultKind !== draft.resultKind || !call.equalsRead(chunk, chunk.end)) continue;
+      if (!call.isUnsent || call.resultKind !== draft.resultKind || !call.equalsRead(buffer, buffer.end)) continue;
       const isPaced = call.observer?.wasPaced === true;
       if ((isPaced && !call.observer?.isPacedLike(draft)) || (call.sharers?.length ?? 0) >= SHARERS_MAX) continue;
       this.#last = entry;
@@ -137,7 +137,7 @@ const MIX = 0x9e3779b1 | 0;
 const bucketOf = (hash: number): number => Math.imul(hash, MIX) >>> (32 - BUCKET_BITS);
 
 /** The hash of the key in the frame at the chunk's end. It takes four bytes a step, which a string does not allow. */
-export function keyHashOf({ view, end: start }: Chunk): number {
+export function keyHashOf({ view, end: start }: FrameBuffer): number {
   let hash = view.getUint16(start + 12, true);
   let at = start + REQUEST_HEADER_BYTES + view.getUint8(start + 14);
   const end = at + hash;

@@ -8,7 +8,7 @@ import type { HengeError } from '../base/errors.js';
 import { clearInterval, setInterval } from '../base/timers.js';
 import type { Connection } from '../connection/connection.js';
 import { HELLO_ID, type Welcome } from '../connection/credentials.js';
-import { NOOP_FRAME } from '../connection/entries.js';
+import { NOOP_FRAME } from '../connection/forwarders.js';
 import type { FrameSink } from '../connection/frame-reader.js';
 
 /** The user of a line. */

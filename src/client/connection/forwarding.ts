@@ -41,7 +41,7 @@ export class Forwarding {
   #wasReached = false;
   /** Seeds that were dialled since the link was last up, and the one that it used then. */
   readonly #tried = new Set<string>();
-  #entry: string | undefined;
+  #forwarder: string | undefined;
   #trial: Trial | undefined;
   #timer: NodeJS.Timeout | undefined;
   /** Trials that have ended since the search began. */
@@ -80,11 +80,11 @@ export class Forwarding {
     const { clock, suspectAfterMs, quickestMs } = this.options;
     if (clock() - this.#madeAt >= 2 * (suspectAfterMs + HANDSHAKE_ROUND_TRIPS * quickestMs())) return false;
     const isFirstTrial = this.#trials === 0 && (this.#trial !== undefined || this.#timer !== undefined);
-    return isFirstTrial && this.#mayAskSeed && !this.options.entries.isInside;
+    return isFirstTrial && this.#mayAskSeed && !this.options.forwarders.isInside;
   }
 
   get #mayAskSeed(): boolean {
-    return this.options.entries.isOffered && !this.isAway;
+    return this.options.forwarders.isOffered && !this.isAway;
   }
 
   /** The link belongs to this member. `isUp`: it is connected to it. */
@@ -111,7 +111,7 @@ export class Forwarding {
 
   /** The member has answered another link at this address. False: the link is direct, and tries the address itself. */
   takeOffer(address: string): boolean {
-    if (this.#isThroughSeeds && !this.addresses.has(address) && !this.options.entries.isShared(address)) {
+    if (this.#isThroughSeeds && !this.addresses.has(address) && !this.options.forwarders.isShared(address)) {
       this.addresses.find(address);
       this.hurry();
     }
@@ -121,12 +121,12 @@ export class Forwarding {
   /** The link is up. `lostBy`: why it was down before. */
   greeted({ connection: { address }, welcome }: Greeted, lostBy: HengeError | undefined): void {
     const member = this.#member;
-    const { forward, entries } = this.options;
+    const { forward, forwarders } = this.options;
     const isForwarded = member !== undefined && welcome.nodeName !== member;
     this.#tried.clear();
-    this.#entry = address;
+    this.#forwarder = address;
     // A load balancer that leads to the member by chance is no direct way.
-    const isByChance = this.#isThroughSeeds && (forward === 'always' || entries.isShared(address));
+    const isByChance = this.#isThroughSeeds && (forward === 'always' || forwarders.isShared(address));
     const isThroughSeeds = isForwarded || isByChance;
     if (!isThroughSeeds) {
       this.addresses.find(address);
@@ -166,13 +166,13 @@ export class Forwarding {
   }
 
   #pickSeed(): string {
-    return this.options.entries.pick(this.#tried, this.#entry);
+    return this.options.forwarders.pick(this.#tried, this.#forwarder);
   }
 
   #noteReached(): void {
     if (!this.addresses.isAdvertised) return;
     this.#wasReached = true;
-    this.options.entries.isInside = true;
+    this.options.forwarders.isInside = true;
   }
 
   #stop(): void {
@@ -207,8 +207,8 @@ export class Forwarding {
   }
 
   #run(trial: Trial): Promise<Greeted | undefined> | undefined {
-    const { entries, suspectAfterMs } = this.options;
-    const addresses = (): string[] => this.addresses.all.filter((address) => !entries.isShared(address));
+    const { forwarders, suspectAfterMs } = this.options;
+    const addresses = (): string[] => this.addresses.all.filter((address) => !forwarders.isShared(address));
     if (this.#isThroughSeeds) return trial.direct(addresses());
     // An address that has worked gets more time, because a member that has just started may be slow to greet.
     const waitMs = this.#wasReached ? 2 * suspectAfterMs : suspectAfterMs / 2;

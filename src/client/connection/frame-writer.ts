@@ -3,7 +3,7 @@
 import { Limit, REQUEST_HEADER_BYTES } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { refuseKey } from '../base/key.js';
-import type { Chunk, Draft } from '../calls/call.js';
+import type { Draft, FrameBuffer } from '../calls/call.js';
 
 /** Up to this length, a loop over an ASCII string is faster than a call of Node's own writer. */
 const LOOP_CHARACTERS_MAX = 40;
@@ -28,27 +28,27 @@ function roomForPart(part: Draft['value']): number {
 }
 
 /**
- * Writes the frame at the chunk's end, which has room for it, and returns its length. `chunk.end` is not moved.
+ * Writes the frame at the chunk's end, which has room for it, and returns its length. `buffer.end` is not moved.
  *
  * Hot path: no allocation, at most one copy of the value.
  * @throws HengeError INVALID_KEY, VALUE_TOO_LARGE
  */
-export function writeFrame(chunk: Chunk, draft: Draft, id: number, valueBytesMax: number): number {
-  const { bytes, view, end: start } = chunk;
+export function writeFrame(buffer: FrameBuffer, draft: Draft, id: number, valueBytesMax: number): number {
+  const { bytes, view, end: start } = buffer;
   const extrasBytes = draft.extrasBytes;
   let at = start + REQUEST_HEADER_BYTES;
   if (extrasBytes > 0) writeExtras(view, at, draft);
   at += extrasBytes;
 
   const key = draft.key;
-  const keyBytes = typeof key === 'string' ? writeText(chunk, at, key) : writeBytes(bytes, at, key);
+  const keyBytes = typeof key === 'string' ? writeText(buffer, at, key) : writeBytes(bytes, at, key);
   if (keyBytes > Limit.KEY_BYTES_MAX) refuseKey(keyBytes);
   at += keyBytes;
 
   const value = draft.value;
   if (value !== undefined) {
     const valueAt = at;
-    if (typeof value === 'string') at += writeText(chunk, at, value);
+    if (typeof value === 'string') at += writeText(buffer, at, value);
     else if (typeof value === 'object') at += writeBytes(bytes, at, value);
     else at += writeInteger(view, at, value);
     checkValue(at - valueAt, valueBytesMax);
@@ -84,7 +84,7 @@ function writeExtras(view: DataView, at: number, { extrasView, extrasBytes }: Dr
   for (; i < extrasBytes; i++) view.setUint8(at + i, extrasView.getUint8(i));
 }
 
-function writeText({ bytes, view }: Chunk, at: number, text: string): number {
+function writeText({ bytes, view }: FrameBuffer, at: number, text: string): number {
   const length = text.length;
   if (length > LOOP_CHARACTERS_MAX) return bytes.write(text, at, 'utf8');
   let i = 0;

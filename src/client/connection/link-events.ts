@@ -5,8 +5,8 @@ import type { Deadlines } from '../base/deadlines.js';
 import type { HengeError } from '../base/errors.js';
 import type { Call } from '../calls/call.js';
 import type { Welcome } from './credentials.js';
-import type { Entries } from './entries.js';
 import type { Flusher } from './flusher.js';
+import type { Forwarders } from './forwarders.js';
 import type { ConnectionSettings } from './options.js';
 import type { PipelineEvents } from './pipeline.js';
 
@@ -41,7 +41,7 @@ export interface LinkOptions extends ConnectionSettings {
   /** The steady clock, for judging nodes. */
   readonly clock: () => number;
   readonly random: () => number;
-  readonly entries: Entries;
+  readonly forwarders: Forwarders;
   /** The default deadline of calls. */
   readonly deadlineMs: number;
   /** The latency of the quickest node, as a guess for nodes that were not measured yet. */

@@ -19,7 +19,7 @@ import { Addresses } from './addresses.js';
 import { Connection, type ConnectionEvents } from './connection.js';
 import type { Welcome } from './credentials.js';
 import { Drain } from './drain.js';
-import { askToForward, SUBSCRIBE_FRAME } from './entries.js';
+import { askToForward, SUBSCRIBE_FRAME } from './forwarders.js';
 import { Forwarding } from './forwarding.js';
 import { Breaker } from './health.js';
 import type { LinkEvents, LinkOptions } from './link-events.js';
@@ -32,7 +32,7 @@ const SILENCE_MS_MAX = 3_000;
 /** Deadline of the subscription that every connection begins with. */
 const SUBSCRIBE_MS = 5_000;
 /** Least pause between the NOOPs that tell a member that is not ready from one that its entry has lost. */
-const ASK_ENTRY_MS = 100;
+const ASK_FORWARDER_MS = 100;
 /** Pause between the probes of a node that calls avoid: because it is slow, or only a little further away. */
 const PROBE_SLOW_MS = 250;
 const PROBE_MS = 5_000;
@@ -87,7 +87,7 @@ export class NodeLink {
   readonly #breaker = new Breaker();
   /** When the client first asked for a sign of life since the last one came. */
   #askedAt = 0;
-  #askEntryAt = 0;
+  #askForwarderAt = 0;
   #isClosed = false;
 
   /** `memberName`: the member that advertises the address; undefined for a seed, where any node may answer. */
@@ -319,8 +319,8 @@ export class NodeLink {
     if (this.isForwarded && status === Status.NOT_READY && !this.#drain.isUnderWay) {
       const nowMs = this.options.clock();
       if (call.opcode === Opcode.NOOP) this.#drain.begin((isDrained) => isDrained && this.#hangUp());
-      else if (nowMs >= this.#askEntryAt) {
-        this.#askEntryAt = nowMs + ASK_ENTRY_MS;
+      else if (nowMs >= this.#askForwarderAt) {
+        this.#askForwarderAt = nowMs + ASK_FORWARDER_MS;
         this.#tell(Opcode.NOOP, this.#suspectAfterMs());
       }
     }
@@ -353,7 +353,7 @@ export class NodeLink {
    */
   dialBeside(triedSeeds: Set<string>, events: Omit<ConnectionEvents, 'identify'>): Connection {
     const { kinshipOf } = this.events;
-    const seed = this.forwarding.isThroughSeeds ? this.options.entries.pick(triedSeeds) : undefined;
+    const seed = this.forwarding.isThroughSeeds ? this.options.forwarders.pick(triedSeeds) : undefined;
     function* identify(welcome: Welcome): Generator<Buffer, string | undefined, ResponseFrame> {
       if ((yield* kinshipOf(welcome)) !== 'own') return 'is not known to be of this cluster';
       yield SUBSCRIBE_FRAME;
@@ -400,7 +400,7 @@ export class NodeLink {
     }
     this.#heard();
     if (kinship === 'unknown') return 'does not name its cluster, and the topology to compare it with is not known yet';
-    this.options.entries.met(address, welcome);
+    this.options.forwarders.met(address, welcome);
     if (this.memberName === undefined || this.memberName === nodeName) return undefined;
     if (this.forwarding.isThroughSeeds) return yield* askToForward(welcome, this.memberName);
     this.events.misled(nodeName, address);
@@ -478,7 +478,7 @@ export class NodeLink {
     const error = this.#explained(reason, address);
     if (this.isUp || this.#connection?.isRefused) this.#heard();
     this.#misses++;
-    if (this.#misses > 0) this.options.entries.missed(address);
+    if (this.#misses > 0) this.options.forwarders.missed(address);
     if (!this.isUp && !this.forwarding.isThroughSeeds) this.#addresses.failed(address);
     this.#drain.cancel();
     this.forwarding.lost(error);

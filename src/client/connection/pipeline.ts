@@ -23,7 +23,7 @@ import {
 import { type Deadlines, SILENT_MS_MIN, SWEEP_MS } from '../base/deadlines.js';
 import type { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { Call, Chunk, type Draft, Mark, type Reject, type Resolve } from '../calls/call.js';
+import { Call, type Draft, FrameBuffer, Mark, type Reject, type Resolve } from '../calls/call.js';
 import { Refusals } from '../calls/refusals.js';
 import type { Destination } from '../calls/request-error.js';
 import {
@@ -58,9 +58,9 @@ export interface PipelineEvents {
 }
 
 /** Holds a batch of 64 requests of a kilobyte; larger frames get a chunk of their own. */
-const CHUNK_BYTES = 128 * 1_024;
+const FRAME_BUFFER_BYTES = 128 * 1_024;
 /** Chunks kept for reuse: as many as a full socket and its answers keep busy. */
-const SPARE_CHUNKS_MAX = 8;
+const SPARE_BUFFERS_MAX = 8;
 /** With fewer responses, the second write that `framesAtOnce` causes costs more than the wait that it saves. */
 const SPLIT_FRAMES_MIN = 32;
 /** Offsets in a response. */
@@ -92,8 +92,8 @@ export class Pipeline implements FrameSink, Flushed {
   readonly #refusals = new Refusals();
   readonly #fullErrors: Record<string, HengeError> = {};
 
-  #chunk = new Chunk(CHUNK_BYTES);
-  #spare: Chunk[] = [];
+  #buffer = new FrameBuffer(FRAME_BUFFER_BYTES);
+  #spare: FrameBuffer[] = [];
   /** The batch: whole parts of earlier chunks, then [#batchStart, end) of the current chunk. */
   #parts: Buffer[] = [];
   #batchStart = 0;
@@ -164,11 +164,11 @@ export class Pipeline implements FrameSink, Flushed {
       if (refusal !== undefined) return this.#refusals.add(refusal, draft, this.destination);
     }
     const room = roomFor(draft);
-    if (this.#chunk.end + room > this.#chunk.bytes.length) this.#nextChunk(room);
-    const chunk = this.#chunk;
+    if (this.#buffer.end + room > this.#buffer.bytes.length) this.#nextBuffer(room);
+    const buffer = this.#buffer;
     const id = this.#pending.nextId();
-    const bytes = writeFrame(chunk, draft, id, this.valueBytesMax);
-    const joined = shared?.join(draft, chunk);
+    const bytes = writeFrame(buffer, draft, id, this.valueBytesMax);
+    const joined = shared?.join(draft, buffer);
     if (joined !== undefined) return joined;
 
     if (this.#batchBytes === 0 || !this.#isFlushScheduled) this.readClock();
@@ -182,7 +182,7 @@ export class Pipeline implements FrameSink, Flushed {
       resolve = succeed;
       reject = fail;
     });
-    const call = new Call(draft, this.#clockMs + draft.deadlineMs, chunk, resolve, reject);
+    const call = new Call(draft, this.#clockMs + draft.deadlineMs, buffer, resolve, reject);
     this.#commit(call, id, bytes);
     if (isRenewal(draft)) this.#renewals = (this.#renewals ?? new Map()).set(call, { result: promise });
     shared?.add(call);
@@ -204,15 +204,15 @@ export class Pipeline implements FrameSink, Flushed {
   }
 
   #admit(call: Call): void {
-    if (this.#chunk.end + call.bytes > this.#chunk.bytes.length) this.#nextChunk(call.bytes);
-    const chunk = this.#chunk;
+    if (this.#buffer.end + call.bytes > this.#buffer.bytes.length) this.#nextBuffer(call.bytes);
+    const buffer = this.#buffer;
     const id = this.#pending.nextId();
     const nowMs = this.readClock();
     this.#isHurried = true;
-    call.chunk.bytes.copy(chunk.bytes, chunk.end, call.start, call.start + call.bytes);
-    chunk.view.setInt32(chunk.end + 8, id, true);
-    writeDeadline(chunk.view, chunk.end, Math.max(1, this.deadlines.msLeft(call.deadlineAt, nowMs)));
-    call.chunk = chunk;
+    call.buffer.bytes.copy(buffer.bytes, buffer.end, call.start, call.start + call.bytes);
+    buffer.view.setInt32(buffer.end + 8, id, true);
+    writeDeadline(buffer.view, buffer.end, Math.max(1, this.deadlines.msLeft(call.deadlineAt, nowMs)));
+    call.buffer = buffer;
     this.#commit(call, id, call.bytes);
     call.reportCallers();
   }
@@ -233,15 +233,15 @@ export class Pipeline implements FrameSink, Flushed {
   }
 
   #commit(call: Call, id: number, bytes: number): void {
-    const chunk = call.chunk;
+    const buffer = call.buffer;
     call.id = id;
     call.pipeline = this;
-    call.start = chunk.end;
+    call.start = buffer.end;
     call.bytes = bytes;
     call.sequence = this.#sequence;
     this.#sequence = (this.#sequence + 1) | 0;
-    chunk.end += bytes;
-    chunk.live++;
+    buffer.end += bytes;
+    buffer.live++;
     if (this.#batchBytes === 0) this.#batchBeganAt = this.#clockMs;
     this.#batchBytes += bytes;
     if ((this.vitals.timedId === 0 || !this.#hasQuickRequest) && call.isServedAtOnce) {
@@ -310,9 +310,9 @@ export class Pipeline implements FrameSink, Flushed {
     const parts = this.#parts;
     if (this.#reports.bytes > 0) parts.unshift(this.#reports.take());
     this.#parts = [];
-    const chunk = this.#chunk;
-    if (chunk.end > this.#batchStart) parts.push(chunk.bytes.subarray(this.#batchStart, chunk.end));
-    this.#batchStart = chunk.end;
+    const buffer = this.#buffer;
+    if (buffer.end > this.#batchStart) parts.push(buffer.bytes.subarray(this.#batchStart, buffer.end));
+    this.#batchStart = buffer.end;
     this.#batchBytes = 0;
     this.#batchSequence = this.#sequence;
     this.#isWriting = true;
@@ -324,8 +324,8 @@ export class Pipeline implements FrameSink, Flushed {
 
   /** A node must not run a request whose caller has long given up. */
   #updateDeadlines(nowMs: number): void {
-    for (const { chunk, start, deadlineAt } of this.waiting(false))
-      writeDeadline(chunk.view, start, Math.max(1, this.deadlines.msLeft(deadlineAt, nowMs)));
+    for (const { buffer, start, deadlineAt } of this.waiting(false))
+      writeDeadline(buffer.view, start, Math.max(1, this.deadlines.msLeft(deadlineAt, nowMs)));
   }
 
   /** Judges the batch right before it is written, since its calls may be older than the hello. True: some failed. */
@@ -538,12 +538,12 @@ export class Pipeline implements FrameSink, Flushed {
     if (this.wave !== 'responded' && !this.isUnsent(call)) this.flusher.responded(this);
     if (call.id === this.vitals.timedId) this.vitals.endTiming(hasResponse);
     this.#pending.remove(call);
-    const chunk = call.chunk;
-    if (--chunk.live > 0 || chunk.isRetired) return;
-    if (chunk !== this.#chunk) {
-      if (this.#spare.length < SPARE_CHUNKS_MAX) this.#spare.push(chunk);
+    const buffer = call.buffer;
+    if (--buffer.live > 0 || buffer.isRetired) return;
+    if (buffer !== this.#buffer) {
+      if (this.#spare.length < SPARE_BUFFERS_MAX) this.#spare.push(buffer);
     } else if (this.#batchBytes === 0) {
-      chunk.end = 0;
+      buffer.end = 0;
       this.#batchStart = 0;
     }
     // A chunk with an unsent frame has a live call, so an emptied one is never part of the batch.
@@ -554,11 +554,11 @@ export class Pipeline implements FrameSink, Flushed {
     const taken: Call[] = [];
     for (const call of this.#pending.calls) {
       if (call === undefined || this.isUnsent(call) === isSent) continue;
-      call.chunk.isRetired = true;
+      call.buffer.isRetired = true;
       this.#release(call, false);
       if (!call.isSettled) taken.push(call);
     }
-    if (this.#chunk.isRetired && !isSent) this.#chunk = new Chunk(CHUNK_BYTES);
+    if (this.#buffer.isRetired && !isSent) this.#buffer = new FrameBuffer(FRAME_BUFFER_BYTES);
     return taken.sort((a, b) => (a.sequence - b.sequence) | 0);
   }
 
@@ -572,22 +572,22 @@ export class Pipeline implements FrameSink, Flushed {
   #dropBatch(): void {
     this.#parts = [];
     this.#batchBytes = 0;
-    this.#batchStart = this.#chunk.end;
+    this.#batchStart = this.#buffer.end;
     this.#batchSequence = this.#sequence;
   }
 
-  #nextChunk(room: number): void {
-    const full = this.#chunk;
+  #nextBuffer(room: number): void {
+    const full = this.#buffer;
     if (full.end > this.#batchStart) this.#parts.push(full.bytes.subarray(this.#batchStart, full.end));
-    if (room > CHUNK_BYTES) {
-      this.#chunk = new Chunk(room);
-      this.#chunk.isRetired = true;
+    if (room > FRAME_BUFFER_BYTES) {
+      this.#buffer = new FrameBuffer(room);
+      this.#buffer.isRetired = true;
     } else {
-      this.#chunk = this.#spare.pop() ?? new Chunk(CHUNK_BYTES);
-      this.#chunk.end = 0;
+      this.#buffer = this.#spare.pop() ?? new FrameBuffer(FRAME_BUFFER_BYTES);
+      this.#buffer.end = 0;
     }
     this.#batchStart = 0;
-    if (full.live === 0 && !full.isRetired && this.#spare.length < SPARE_CHUNKS_MAX) this.#spare.push(full);
+    if (full.live === 0 && !full.isRetired && this.#spare.length < SPARE_BUFFERS_MAX) this.#spare.push(full);
   }
 
   /** The error if a new call cannot be accepted. */

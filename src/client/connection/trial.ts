@@ -15,7 +15,7 @@ import type { HengeError } from '../base/errors.js';
 import { clearTimeout } from '../base/timers.js';
 import { Connection, type ConnectionEvents } from './connection.js';
 import { HELLO_ID, type Welcome } from './credentials.js';
-import { askToForward, NOOP_FRAME, SUBSCRIBE_FRAME } from './entries.js';
+import { askToForward, NOOP_FRAME, SUBSCRIBE_FRAME } from './forwarders.js';
 import type { LinkEvents, LinkOptions } from './link-events.js';
 import { HANDSHAKE_ROUND_TRIPS } from './round-trip.js';
 import type { Greeted } from './spare.js';
@@ -106,7 +106,7 @@ export class Trial {
 
   *#identify(welcome: Welcome, at: string, mayForward: boolean): Generator<Buffer, string | undefined, ResponseFrame> {
     if ((yield* this.kinshipOf(welcome)) !== 'own') return 'is not known to be of this cluster';
-    this.options.entries.met(at, welcome);
+    this.options.forwarders.met(at, welcome);
     if (welcome.nodeName === this.member) return undefined;
     return mayForward ? yield* askToForward(welcome, this.member) : 'is another node';
   }
@@ -114,7 +114,7 @@ export class Trial {
   #lost({ code }: HengeError, address: string): void {
     if (this.#isOver) return;
     this.wasRefused ||= code === 'PROTOCOL';
-    if (code !== 'UNREACHABLE') this.options.entries.missed(address);
+    if (code !== 'UNREACHABLE') this.options.forwarders.missed(address);
   }
 }
 

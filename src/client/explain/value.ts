@@ -30,7 +30,7 @@ export async function examine(inquiry: Inquiry, key: Buffer, copy: NodeFacts & {
   const { tagging, head, encoding, bytes, freshUntil } = unwrap(key, item);
   const chunks = head && (await findChunks(inquiry, key, head));
   const { ended, unknown } = tagging ? await judgeTags(inquiry, tagging) : { ended: [], unknown: 0 };
-  const gap = (code: string, count = 0) =>
+  const omission = (code: string, count = 0) =>
     count === 0 ? [] : [{ code, text: `${count} of the value's ${code} could not be checked` }];
   return {
     ...verdictOf(ended, chunks?.losses[0], freshUntil <= nowMs ? freshUntil : undefined),
@@ -45,7 +45,7 @@ export async function examine(inquiry: Inquiry, key: Buffer, copy: NodeFacts & {
     tags: [...(tagging?.tags ?? [])],
     invalidatedBy: ended,
     ...(chunks && { chunks: { count: chunks.count, lost: chunks.losses.length } }),
-    incomplete: [...gap('tags', unknown), ...gap('chunks', chunks?.unknown)],
+    incomplete: [...omission('tags', unknown), ...omission('chunks', chunks?.unknown)],
   };
 }
 

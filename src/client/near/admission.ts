@@ -13,7 +13,7 @@ export type Admitted = 'trial' | 'repeat';
 const FAILURES_ON = 128;
 const FAILURES_MAX = 2 * FAILURES_ON;
 /** With the doorkeeper on, one of this many new keys is a trial. */
-const TRIAL_GAP = 32;
+const TRIAL_INTERVAL = 32;
 /** Bits for each key that is remembered. About 3 % of new keys then pass for repeats. */
 const BITS_PER_KEY = 16;
 /** The filter takes between 1 KiB and 2 MiB. */
@@ -38,7 +38,7 @@ export class Admission {
     const bit = 1 << (at & 7);
     if ((byte & bit) !== 0) return 'repeat';
     this.#missed[at >> 3] = byte | bit;
-    return --this.#room % TRIAL_GAP === 0 ? 'trial' : undefined;
+    return --this.#room % TRIAL_INTERVAL === 0 ? 'trial' : undefined;
   }
 
   /** A trial has become the oldest item. */

@@ -119,9 +119,9 @@ export class StartedWrite implements CallTracker {
       );
     }
     if (signature !== signatureOf(draft) || value !== undefined) return false;
-    const { chunk, start } = this.call as Call;
+    const { buffer, start } = this.call as Call;
     for (let at = 0; at < extrasBytes; at += 4)
-      if (chunk.view.getInt32(start + REQUEST_HEADER_BYTES + at, true) !== extrasView.getInt32(at, true)) return false;
+      if (buffer.view.getInt32(start + REQUEST_HEADER_BYTES + at, true) !== extrasView.getInt32(at, true)) return false;
     return true;
   }
 }

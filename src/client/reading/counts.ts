@@ -44,7 +44,7 @@ const WEIGHT_MAX = 4_096;
 
 export class ReadCounts {
   /** Near hits until the next sampled one, and the hits that it stands for. */
-  #gap = 1;
+  #untilSample = 1;
   #weight = 1;
   #taken = 0;
   #periodAt = 0;
@@ -74,7 +74,7 @@ export class ReadCounts {
   /** Hot path: a counter. */
   nearHit(key: Key, note: ReadNote | undefined): void {
     if (note !== undefined) note.nearHits++;
-    if (--this.#gap === 0) this.#sample(key);
+    if (--this.#untilSample === 0) this.#sample(key);
   }
 
   #sample(key: Key): void {
@@ -89,6 +89,6 @@ export class ReadCounts {
       this.#weight = Math.min(2 * this.#weight, WEIGHT_MAX);
     }
     // A fixed gap could meet the same key of a loop every time.
-    this.#gap = this.#weight === 1 ? 1 : 1 + Math.floor(this.router.random() * (2 * this.#weight - 1));
+    this.#untilSample = this.#weight === 1 ? 1 : 1 + Math.floor(this.router.random() * (2 * this.#weight - 1));
   }
 }

@@ -9,13 +9,13 @@ import type { Deadlines } from '../base/deadlines.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { queueMicrotask } from '../base/timers.js';
-import { type Bulk, Chunk } from '../calls/call.js';
+import { type Bulk, FrameBuffer } from '../calls/call.js';
 import type { NodeLink } from '../connection/link.js';
 import { Flow, type FlowOwner, type Ticket } from './bulk-flow.js';
 import { BulkWindow, SizesByPrefix, type ValueSizes } from './bulk-window.js';
 
 /** Small frames share their memory. */
-const CHUNK_BYTES = 64 * 1_024;
+const FRAME_BUFFER_BYTES = 64 * 1_024;
 /** Roughly the memory of a waiting request besides its frame. */
 const TICKET_BYTES = 512;
 
@@ -29,7 +29,7 @@ export class BulkQueue implements FlowOwner {
   readonly #due = new Set<Flow>();
   readonly #windows = new WeakMap<object, BulkWindow>();
   readonly #sizes = new SizesByPrefix();
-  #chunk: Chunk | undefined;
+  #buffer: FrameBuffer | undefined;
   /** Made once, since each call gets a copy with its own key. */
   #lateError: HengeError | undefined;
   /** The time at which the responses now being read have come; undefined between reads. */
@@ -55,10 +55,11 @@ export class BulkQueue implements FlowOwner {
   }
 
   /** Memory for the frame of a request that will wait. */
-  chunkFor(room: number): Chunk {
-    if (2 * room > CHUNK_BYTES) return new Chunk(room);
-    if (this.#chunk === undefined || this.#chunk.end + room > CHUNK_BYTES) this.#chunk = new Chunk(CHUNK_BYTES);
-    return this.#chunk;
+  bufferFor(room: number): FrameBuffer {
+    if (2 * room > FRAME_BUFFER_BYTES) return new FrameBuffer(room);
+    if (this.#buffer === undefined || this.#buffer.end + room > FRAME_BUFFER_BYTES)
+      this.#buffer = new FrameBuffer(FRAME_BUFFER_BYTES);
+    return this.#buffer;
   }
 
   hold(ticket: Ticket): void {

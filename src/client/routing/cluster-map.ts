@@ -15,8 +15,8 @@ import { closedError, HengeError } from '../base/errors.js';
 import type { Call } from '../calls/call.js';
 import type { Quota } from '../calls/copy-read.js';
 import { unreachableError } from '../calls/response.js';
-import { Entries } from '../connection/entries.js';
 import { Flusher } from '../connection/flusher.js';
+import { Forwarders } from '../connection/forwarders.js';
 import { NodeLink } from '../connection/link.js';
 import type { LinkEvents, LinkOptions } from '../connection/link-events.js';
 import { Backlog } from './backlog.js';
@@ -90,7 +90,7 @@ export class ClusterMap {
     this.#prefersUnix = settings.seeds.every((seed) => seed.startsWith('unix:'));
     this.#waiters = new Waiters(deadlines);
     this.#backlog = new Backlog(deadlines);
-    const entries = new Entries(settings.seeds, random);
+    const forwarders = new Forwarders(settings.seeds, random);
     const quickestMs = (): number => {
       const measured = this.#links.flatMap((link) => (link?.isUp ? link.roundTrip.lastingMs : []));
       return measured.length === 0 ? 0 : Math.min(...measured);
@@ -101,7 +101,7 @@ export class ClusterMap {
       flusher: new Flusher(deadlines),
       clock: deadlines.steady.now,
       random,
-      entries,
+      forwarders,
       quickestMs,
     };
     this.#seeds = new SeedLinks(settings.seeds, (address) => this.#makeLink(address, undefined));

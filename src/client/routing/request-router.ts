@@ -17,8 +17,8 @@ import { clearInterval, eventLoop, setInterval, setTimeout } from '../base/timer
 import {
   type Bulk,
   Call,
-  Chunk,
   type Draft,
+  FrameBuffer,
   Mark,
   ReadFlag,
   type Reject,
@@ -304,7 +304,7 @@ export class RequestRouter {
     const flow = queue.flowOf(bulk, draft.key, this.#map.leaderOf(slot));
     if (!flow.admits(draft)) {
       const hold = (call: Call): void => queue.hold(new Ticket(flow, call, draft, slot));
-      return this.#issueIn(queue.chunkFor(roomFor(draft)), draft, hold);
+      return this.#issueIn(queue.bufferFor(roomFor(draft)), draft, hold);
     }
     return this.#issueChecked(draft, slot, (call) => {
       const ticket = new Ticket(flow, call, draft, slot);
@@ -384,23 +384,23 @@ export class RequestRouter {
 
   /** Makes a call of the draft, and gives it to `take` instead of a pipeline. */
   #issueApart(draft: Draft, begun: Begun | undefined, take: Begun): Promise<unknown> {
-    return this.#issueIn(new Chunk(roomFor(draft)), draft, (call) => {
+    return this.#issueIn(new FrameBuffer(roomFor(draft)), draft, (call) => {
       begun?.(call);
       take(call);
     });
   }
 
   /** The same with the frame at the end of this chunk. */
-  #issueIn(chunk: Chunk, draft: Draft, take: Begun): Promise<unknown> {
-    const bytes = writeFrame(chunk, draft, 0, this.#map.valueBytesMax);
-    const joined = this.sharedReads.join(draft, chunk);
+  #issueIn(buffer: FrameBuffer, draft: Draft, take: Begun): Promise<unknown> {
+    const bytes = writeFrame(buffer, draft, 0, this.#map.valueBytesMax);
+    const joined = this.sharedReads.join(draft, buffer);
     if (joined !== undefined) return joined;
-    chunk.isRetired = true;
+    buffer.isRetired = true;
     return new Promise((resolve: Resolve, reject: Reject) => {
-      const call = new Call(draft, this.#deadlines.now() + draft.deadlineMs, chunk, resolve, reject);
-      call.start = chunk.end;
+      const call = new Call(draft, this.#deadlines.now() + draft.deadlineMs, buffer, resolve, reject);
+      call.start = buffer.end;
       call.bytes = bytes;
-      chunk.end += bytes;
+      buffer.end += bytes;
       this.sharedReads.add(call);
       take(call);
       this.#deadlines.start();

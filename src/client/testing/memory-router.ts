@@ -5,7 +5,7 @@
 
 import { isWrite, Opcode, readRequest } from '../../protocol/index.js';
 import { closedError, HengeError, type HengeErrorCode } from '../base/errors.js';
-import { Call, Chunk, type Draft } from '../calls/call.js';
+import { Call, type Draft, FrameBuffer } from '../calls/call.js';
 import { requestError } from '../calls/request-error.js';
 import { respondWith } from '../calls/response.js';
 import { roomFor, writeFrame } from '../connection/frame-writer.js';
@@ -124,12 +124,12 @@ export class MemoryRouter extends RequestRouter {
   }
 
   override issue(draft: Draft): Promise<unknown> {
-    const chunk = new Chunk(roomFor(draft));
-    chunk.end = writeFrame(chunk, draft, 1, this.#node.valueBytesMax);
+    const buffer = new FrameBuffer(roomFor(draft));
+    buffer.end = writeFrame(buffer, draft, 1, this.#node.valueBytesMax);
     return new Promise((resolve, reject) => {
       this.check(isWrite(draft.opcode), draft);
-      const call = new Call(draft, this.now + draft.deadlineMs, chunk, resolve, reject);
-      const request = readRequest(chunk.bytes, 0);
+      const call = new Call(draft, this.now + draft.deadlineMs, buffer, resolve, reject);
+      const request = readRequest(buffer.bytes, 0);
       this.#isForLock = request.key.includes(LOCK_MARK);
       const facts = request.opcode === Opcode.OPERATE ? this.#history.respond(request.value) : undefined;
       respondWith(call, { ...(facts ?? this.#node.run(request)), id: 1 });

@@ -123,8 +123,8 @@ class Attempt implements FollowUp {
 }
 
 /** A copy of the call's request. */
-function draftOf({ chunk, start, resultKind }: Call): Draft {
-  const { opcode, flags, encoding, deadlineMs, extras, key, value } = readRequest(chunk.bytes, start);
+function draftOf({ buffer, start, resultKind }: Call): Draft {
+  const { opcode, flags, encoding, deadlineMs, extras, key, value } = readRequest(buffer.bytes, start);
   const draft = Object.assign(new Draft(), { opcode, flags, encoding, deadlineMs, resultKind });
   draft.key = Buffer.from(key);
   draft.value = Buffer.from(value);

@@ -4,7 +4,7 @@
  *   topology ─▶ adopt ─▶ epoch installed ─▶ links (peers.ts), heartbeats (heartbeats.ts)
  *                                        └▶ work that is due once for the whole node (maintenance-worker.ts)
  *   peers' frames ─▶ onControl ─▶ answer   (pulls.ts, digests.ts, census.ts)
- *   clients' FORWARD ─▶ entry.ts ─▶ forwarding connections (forwarding.ts)
+ *   clients' FORWARD ─▶ forwarder.ts ─▶ forwarding connections (forwarding.ts)
  *   channels' dials ─▶ feeds.ts
  *
  * Every worker keeps links and answers peers. One of them is also the node's steward.
@@ -17,9 +17,9 @@ import type { TopologyView } from '../records.js';
 import { respondToCensus } from './census.js';
 import { Clocks } from './clocks.js';
 import { logForfeit } from './drops.js';
-import { ForwardingEntry } from './entry.js';
 import type { ClockReport, WorkerEnv } from './env.js';
 import { Feeds } from './feeds.js';
+import { Forwarder } from './forwarder.js';
 import { Forwarding } from './forwarding.js';
 import { Heartbeats } from './heartbeats.js';
 import { Layout } from './layout.js';
@@ -41,7 +41,7 @@ export class WorkerCore {
   readonly #peers: Peers;
   readonly #forwarding: Forwarding;
   /** Takes the control frames of clients whose requests are forwarded. */
-  readonly entry: ForwardingEntry;
+  readonly forwarder: Forwarder;
   readonly feeds: Feeds;
   readonly shared: SharedPrefixes;
   readonly #clocks: Clocks;
@@ -62,7 +62,7 @@ export class WorkerCore {
     const onEpoch = (epoch: number, number: number): void => this.#topologies.heard(epoch, number);
     this.#peers = new Peers(env, onEpoch);
     this.#forwarding = new Forwarding(env, this.#peers);
-    this.entry = new ForwardingEntry(env, this.#forwarding, () => this.topology?.members ?? []);
+    this.forwarder = new Forwarder(env, this.#forwarding, () => this.topology?.members ?? []);
     this.feeds = new Feeds(env, this.#peers);
     this.shared = new SharedPrefixes(env);
     this.#clocks = new Clocks(env);
@@ -115,7 +115,7 @@ export class WorkerCore {
     this.#peers.adopt(view.members);
     this.#forwarding.adopt(view.members);
     this.feeds.adopt(view.members);
-    this.entry.review();
+    this.forwarder.review();
     if (isNewEpoch && this.#isRebalancing) this.#ticks.hurry();
     this.#ticks.noticeActivity();
     return true;
@@ -127,7 +127,7 @@ export class WorkerCore {
     if (this.#isRebalancing) this.#unmet.add(number);
     this.#heartbeats.dialed(number, connection);
     this.#forwarding.linked(number);
-    this.entry.review();
+    this.forwarder.review();
     this.#ticks.noticeActivity();
   }
 
@@ -138,7 +138,7 @@ export class WorkerCore {
 
   forwardingDialed(number: number, connection: number, features: number): void {
     this.#forwarding.dialed(number, connection, features);
-    this.entry.review();
+    this.forwarder.review();
   }
 
   forwardingFailed(number: number, why: string): void {

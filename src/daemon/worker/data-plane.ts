@@ -5,12 +5,12 @@
  *   sockets ◀──▶ engine ──▶ news ──▶ Dispatcher ─┬▶ the worker's core (cluster/worker/): frames of other nodes, links
  *                   ▲                            └▶ control.ts, operator-endpoint.ts: hello, topology, statistics,
  * commands
- *                   │                               entry.ts, redis-port.ts: FORWARD, passwords of Redis clients
+ *                   │                               forwarder.ts, redis-port.ts: FORWARD, passwords of Redis clients
  *                   └── greet(), answer(), publish() ...
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
-import { type ClusterSide, Dispatcher, type ForwardingEntry } from '../../cluster/index.js';
+import { type ClusterSide, Dispatcher, type Forwarder } from '../../cluster/index.js';
 import { Opcode, Role, Status, textFrame } from '../../protocol/index.js';
 import type { ControlFrame, EngineOptions, Io, NativeTlsStream, NativeWorker } from '../../store/index.js';
 import { until } from '../../system/until.js';
@@ -37,7 +37,7 @@ export interface DataPlaneOptions extends EngineOptions {
   readonly control: Control;
   readonly operators: OperatorEndpoint;
   readonly cluster: ClusterSide;
-  readonly entry: Pick<ForwardingEntry, 'take' | 'ended'>;
+  readonly forwarder: Pick<Forwarder, 'take' | 'ended'>;
   readonly redis: Pick<RedisPort, 'login'>;
   /** How long drain() waits for clients that stand still. */
   readonly farewellMs: number;
@@ -58,7 +58,7 @@ export class DataPlane {
       onControl: (frame) => this.#onControl(frame),
       ended: (connection) => {
         this.#guests.delete(connection);
-        parts.entry.ended(connection);
+        parts.forwarder.ended(connection);
       },
     });
     this.io = native.serve({ io, clientsMax, idleTimeoutMs, keepsIdleRedis, certificates }, () =>
@@ -132,7 +132,7 @@ export class DataPlane {
     const { connection, opcode } = frame;
     const guest = this.#guests.get(connection) ?? { isGreeted: false };
     this.#guests.set(connection, guest);
-    if (this.parts.entry.take(frame, guest)) return;
+    if (this.parts.forwarder.take(frame, guest)) return;
     // A connection that has said hello is not on the Redis port.
     if (opcode === Opcode.LOGIN && guest.agreement === undefined) void this.parts.redis.login(frame, guest);
     else if (opcode === Opcode.OPERATE) void this.#operate(frame, guest);

@@ -140,7 +140,7 @@ class NodeWorker {
       control: this.#control,
       operators: this.#operators,
       cluster: this.#core,
-      entry: this.#core.entry,
+      forwarder: this.#core.forwarder,
       redis: this.#redis,
       io: config.io,
       clientsMax: config.maxConnections,

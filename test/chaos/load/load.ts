@@ -132,11 +132,11 @@ export class Load {
 
   async #run(): Promise<void> {
     let dueMs = nowMs();
-    const gapMs = 1_000 / this.perSecond;
+    const intervalMs = 1_000 / this.perSecond;
     while (!this.#isStopped) {
       const now = nowMs();
       dueMs = Math.max(dueMs, now - BEHIND_MS_MAX);
-      for (; dueMs <= now; dueMs += gapMs) this.#begin();
+      for (; dueMs <= now; dueMs += intervalMs) this.#begin();
       await sleep(TICK_MS);
     }
   }

@@ -12,7 +12,7 @@ export interface Condition {
   readonly isQuorumAbsent: boolean;
   readonly hasChangedLeader: boolean;
   /** A node through which clients send their calls had a fault. */
-  readonly lacksEntry: boolean;
+  readonly lacksForwarder: boolean;
   readonly hasSlowCopy?: boolean;
   /** A node with a copy was cut off from other nodes. */
   readonly hasIsolatedCopy?: boolean;
@@ -64,7 +64,7 @@ export const factsWith = (given: Partial<Facts & Condition> = {}): Facts => ({
   failoversOf: () => [],
   conditionOf: () => ({
     ...{ lacksLeader: false, lacksQuorum: false, lacksCopy: false },
-    ...{ isQuorumAbsent: false, hasChangedLeader: false, lacksEntry: false },
+    ...{ isQuorumAbsent: false, hasChangedLeader: false, lacksForwarder: false },
     ...given,
   }),
   ...given,

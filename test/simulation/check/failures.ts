@@ -37,7 +37,7 @@ function mayFail(call: Operation, facts: Facts): boolean {
     excuses.allow('tooFewCopies', level === 'all' ? condition.lacksCopy : isStrict && condition.lacksQuorum) ||
     excuses.allow('awaitedCopies', isStrict && needsOldValue(call) && condition.isQuorumAbsent) ||
     excuses.allow('changedLeader', isStrict && outcome === 'unknown' && condition.hasChangedLeader) ||
-    excuses.allow('brokenConnection', condition.lacksEntry) ||
+    excuses.allow('brokenConnection', condition.lacksForwarder) ||
     excuses.allow('pausedClient', call.wasPaused === true) ||
     excuses.allow('slowNode', needsSlowNode(call, facts)) ||
     excuses.allow('laggingCopy', awaitsSlowCopy(call, facts))

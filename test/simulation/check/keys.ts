@@ -40,8 +40,8 @@ function checkAtLeader(key: string, list: readonly Operation[], facts: Facts): C
 /** A client gives up a leader that is out of its reach or misses its deadlines. A miss does not say who answered. */
 function isDegraded(read: Operation, facts: Facts): boolean {
   if (read.kind !== 'get' || (read.isDegraded !== true && read.value !== undefined)) return false;
-  const { lacksLeader, lacksEntry, hasSlowCopy } = facts.conditionOf(read.key, read);
-  if (lacksLeader || lacksEntry || read.wasCutOff) return true;
+  const { lacksLeader, lacksForwarder, hasSlowCopy } = facts.conditionOf(read.key, read);
+  if (lacksLeader || lacksForwarder || read.wasCutOff) return true;
   return read.isDegraded === true && (hasSlowCopy === true || read.wasPaused === true);
 }
 

@@ -130,11 +130,11 @@ export class Caller {
     this.#keys = this.#keys.map((key) => (key.doubts > DOUBTS_MAX ? this.#makeKey() : key));
     const pool = this.#keys.slice(0, random.chance(0.8) ? HOT_KEYS : KEYS);
     const keys = random.shuffled(pool).slice(0, random.pick([1, 1, 2, 3]));
-    const [mix, gapMsMax] = [random.pick(MIXES), random.pick([0, 0, 0.3, 1, 4])];
+    const [mix, intervalMsMax] = [random.pick(MIXES), random.pick([0, 0, 0.3, 1, 4])];
     for (let left = 2 + random.below(SERIES_CALLS_MAX - 1); left > 0 && !this.#isStopped; left--) {
       const call = this.#drawCall(random.pick(mix), random.pick(keys));
       if (plot.isAwaited) await call;
-      if (gapMsMax > 0) await sleep(random.between(0, gapMsMax));
+      if (intervalMsMax > 0) await sleep(random.between(0, intervalMsMax));
       else if (random.chance(0.1)) await Promise.resolve();
     }
   }

@@ -71,8 +71,8 @@ export class Stage {
     [this.#client, this.#sessions] = [undefined, undefined];
   }
 
-  async connectRedis(entry: SimNode): Promise<void> {
-    const run = { isCalm: false, tickets: this.#tickets, entry };
+  async connectRedis(forwarder: SimNode): Promise<void> {
+    const run = { isCalm: false, tickets: this.#tickets, forwarder };
     this.#redis = new RedisClient(this.world, 'redis', this.random.fork(), run);
     await this.wait(LOOK_MS);
   }

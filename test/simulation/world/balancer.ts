@@ -13,7 +13,7 @@ const NOWHERE = 'nowhere:1';
 const FIREWALL = 'firewall';
 
 /** The members that run. */
-export function entriesOf(world: World): SimNode[] {
+export function forwardersOf(world: World): SimNode[] {
   const names = world.view.members.map(({ name }) => name);
   return world.nodes.filter(
     (node) => node.isUp && node.livingWorkers > 0 && node.dismissedAtMs === undefined && names.includes(node.name),
@@ -21,8 +21,8 @@ export function entriesOf(world: World): SimNode[] {
 }
 
 /** Undefined if no member runs. */
-export function pickEntry(world: World, random: Random): SimNode | undefined {
-  const ready = entriesOf(world);
+export function pickForwarder(world: World, random: Random): SimNode | undefined {
+  const ready = forwardersOf(world);
   return ready.length === 0 ? undefined : random.pick(ready);
 }
 
@@ -33,7 +33,7 @@ export function pickEntry(world: World, random: Random): SimNode | undefined {
 export function routesOf(world: World, client: string, random: Random): (address: string) => string {
   const parity = random.below(2);
   return (address) => {
-    if (address === BALANCER) return pickEntry(world, random)?.address ?? NOWHERE;
+    if (address === BALANCER) return pickForwarder(world, random)?.address ?? NOWHERE;
     const number = world.nodes.find((node) => node.address === address)?.member.number ?? 0;
     if (world.options.forward === 'always') world.violation(`${client} dialled ${address}, not its seed`);
     else if (number % 2 === parity) return address;

@@ -117,8 +117,8 @@ export class RedisPublisher implements Publisher {
     return this.#client.open;
   }
 
-  move(entry?: SimNode): void {
-    this.#client.move(entry);
+  move(forwarder?: SimNode): void {
+    this.#client.move(forwarder);
   }
 
   publish(destinations: readonly Destination[]): boolean {
@@ -193,7 +193,7 @@ export class RedisSubscriber implements Subscriber {
   }
 
   /** Closes the connection without unsubscribing. The messages that were answered come before the reply to a PING. */
-  move(entry?: SimNode): void {
+  move(forwarder?: SimNode): void {
     if (!this.#client.isConnected || this.#isMoving) return;
     this.#isMoving = true;
     for (const subscription of this.held) this.stage.log.reached(subscription, 'leftMs');
@@ -201,7 +201,7 @@ export class RedisSubscriber implements Subscriber {
       this.#isMoving = false;
       if (outcome !== 'ok') return;
       this.#end(this.held);
-      this.#client.move(entry);
+      this.#client.move(forwarder);
     };
     this.#client.send([{ commands: [['PING']], ended }]);
   }

@@ -16,7 +16,7 @@ import {
   matches,
   type Topic,
 } from '../check/channels.js';
-import { entriesOf } from './balancer.js';
+import { forwardersOf } from './balancer.js';
 import {
   HengeApplication,
   type Publisher,
@@ -68,7 +68,7 @@ export class ChannelWorkload {
   readonly #publishers: Publisher[] = [];
   readonly #subscribers: Subscriber[] = [];
   readonly #movers: (RedisPublisher | RedisSubscriber)[] = [];
-  #entries: readonly SimNode[] = [];
+  #forwarders: readonly SimNode[] = [];
   #healedAtMs = Infinity;
   #isResting = false;
 
@@ -96,8 +96,8 @@ export class ChannelWorkload {
     });
     some(2, (index) => this.#addPublisher(this.#moving(new RedisPublisher(stage, `p${index}`, random.fork()))));
     some(3, (index) => this.#addSubscriber(this.#moving(new RedisSubscriber(stage, `s${index}`, random.fork()))));
-    this.#entries = entriesOf(world);
-    this.#repeat(ARRIVALS_LOOK_MS, () => this.#visitNewEntries());
+    this.#forwarders = forwardersOf(world);
+    this.#repeat(ARRIVALS_LOOK_MS, () => this.#visitNewForwarders());
   }
 
   /** The faults end. */
@@ -186,14 +186,14 @@ export class ChannelWorkload {
     });
   }
 
-  #visitNewEntries(): void {
+  #visitNewForwarders(): void {
     const { random, world } = this;
-    const entries = entriesOf(world);
-    const entry = entries.find((node) => !this.#entries.includes(node));
-    this.#entries = entries;
-    if (entry === undefined) return;
+    const forwarders = forwardersOf(world);
+    const forwarder = forwarders.find((node) => !this.#forwarders.includes(node));
+    this.#forwarders = forwarders;
+    if (forwarder === undefined) return;
     for (const mover of this.#movers.filter(() => random.chance(0.4))) {
-      mover.move(entry);
+      mover.move(forwarder);
       world.sometimes(true, 'a client of channels went to a node that had just started');
       world.schedule.after(random.between(2, 6), () => {
         if (mover instanceof RedisSubscriber) this.#subscribe(mover);

@@ -18,7 +18,7 @@ const GUARD = /(\.unless-newer.{4}).{12}/gs;
 const COMPARED_BYTES = META_BYTES + 4;
 const WATCH_ENDED = responseFrame({ status: Status.OK, id: 0, extras: Buffer.alloc(8, 0xff) });
 
-export class EntryBugs {
+export class ForwarderBugs {
   /** The chunks that went out on each forwarding connection since its last answer. */
   readonly #outstanding = new Map<Socket, Buffer[]>();
 
@@ -36,7 +36,7 @@ export class EntryBugs {
 
   sent(socket: Socket, bytes: Buffer): Buffer {
     const { mutations } = this.node.world;
-    if (socket.kind === 'forwarding' && mutations.has('entryRepeats')) {
+    if (socket.kind === 'forwarding' && mutations.has('forwarderRepeats')) {
       this.#outstanding.set(socket, [...(this.#outstanding.get(socket) ?? []), bytes]);
     }
     if (socket.kind === 'forwarding' && mutations.has('repeatUnguarded'))

@@ -12,7 +12,7 @@ const DEADLINE_MS = 1_000;
 const CALL_MS_MAX = 60_000;
 const PAUSE_MS_MAX = 60;
 /** Time for a failover or a hand-over between the app's call and the import's. */
-const GAP_MS_MAX = 1_000;
+const INTERVAL_MS_MAX = 1_000;
 const CLEAR_CHANCE = 0.05;
 const QUORUM = { ack: 'quorum' } as const;
 
@@ -59,7 +59,7 @@ export class ImportWorkload {
     const ofApp = this.#client.call<unknown>(calls[rival], CALL_MS_MAX);
     if (rival === 'clear' || this.random.chance(0.5)) {
       await ofApp;
-      await new Promise<void>((resolve) => this.#later(GAP_MS_MAX, async () => resolve()));
+      await new Promise<void>((resolve) => this.#later(INTERVAL_MS_MAX, async () => resolve()));
     }
     if (rival === 'none') beganMs = this.world.schedule.nowMs;
     const ifVersion = blankTokenOf(rival === 'clear' ? NO_VERSION : LAST_VERSION);

@@ -108,7 +108,7 @@ export const MUTATIONS = {
   lockQueueUnread: 'locks: a caller ignores those that wait',
   lockQueueSkipped: 'locks: LOCK takes a free lock although somebody queues',
   lockQueueHidden: 'locks: UNLOCK says that nobody queues',
-  entryRepeats: 'forwarding: the entry repeats the requests that were under way when a connection broke',
+  forwarderRepeats: 'forwarding: the entry repeats the requests that were under way when a connection broke',
   doubtDenied: 'forwarding: the entry says NOT_READY for a write that may have run',
   redisDoubtDenied: 'forwarding: the entry denies a Redis write that may have run',
   commandsSwapped: 'forwarding: a Redis command passes the one before it, on the same connection and key',

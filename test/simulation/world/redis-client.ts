@@ -5,7 +5,7 @@
  * In calm runs, where nodes only join, leave and stop as planned, no command may get an error. Only an entry that stops
  * may close the connection. It must answer all that it has read, and must not run what it does not answer.
  */
-import { pickEntry } from './balancer.js';
+import { pickForwarder } from './balancer.js';
 import type { Ended } from './client.js';
 import type { SimNode } from './node.js';
 import type { Random } from './random.js';
@@ -48,7 +48,7 @@ export interface RedisRun {
   readonly isCalm: boolean;
   readonly tickets: Tickets;
   /** The node of the first connection; by default the load balancer picks one. */
-  readonly entry?: SimNode;
+  readonly forwarder?: SimNode;
   /** Gets the messages of channels. */
   readonly pushed?: (words: readonly Reply[]) => void;
   /** The node has ended the connection. `isPlanned`: it was stopping. */
@@ -58,7 +58,7 @@ export interface RedisRun {
 export class RedisClient {
   #connection: RedisConnection;
   #number = 0;
-  #entry: SimNode | undefined;
+  #forwarder: SimNode | undefined;
   open = 0;
 
   constructor(
@@ -68,7 +68,7 @@ export class RedisClient {
     private readonly run: RedisRun,
   ) {
     this.#connection = new RedisConnection(random);
-    this.#connect(run.entry);
+    this.#connect(run.forwarder);
   }
 
   get isConnected(): boolean {
@@ -77,19 +77,19 @@ export class RedisClient {
 
   /** Names the connection. */
   get place(): string {
-    return `${this.#entry?.name} on ${this.#number}`;
+    return `${this.#forwarder?.name} on ${this.#number}`;
   }
 
   /** The time until the entry stops reading; negative if it has, infinite if it does not plan to. */
   get untilDismissalMs(): number {
-    return (this.#entry?.dismissedAtMs ?? Number.POSITIVE_INFINITY) - this.world.schedule.nowMs;
+    return (this.#forwarder?.dismissedAtMs ?? Number.POSITIVE_INFINITY) - this.world.schedule.nowMs;
   }
 
   /** Goes to another entry, if no reply is owed. */
-  move(entry?: SimNode): void {
+  move(forwarder?: SimNode): void {
     if (!this.#connection.isOpen || !this.#connection.isIdle) return;
     this.#connection.close();
-    this.#connect(entry);
+    this.#connect(forwarder);
   }
 
   /** Sends the calls in one pipeline. The client must be connected. */
@@ -103,7 +103,7 @@ export class RedisClient {
     this.open++;
     const done = (replies: readonly Reply[]): void => {
       this.open--;
-      const text = `${this.name} at ${this.#entry?.name}: ${commands.map((words) => words.join(' ')).join('; ')}`;
+      const text = `${this.name} at ${this.#forwarder?.name}: ${commands.map((words) => words.join(' ')).join('; ')}`;
       this.world.note(`redis ${text} -> ${replies.join('; ')}`);
       const hasResponse = replies.length === commands.length;
       const last = replies.at(-1);
@@ -135,7 +135,7 @@ export class RedisClient {
 
   #withoutResponse(beganMs: number, text: string): Ended<Reply> {
     if (!this.run.isCalm) return { outcome: 'unknown' };
-    const readUntilMs = (this.#entry?.dismissedAtMs ?? Number.POSITIVE_INFINITY) - ARRIVAL_MS_MAX;
+    const readUntilMs = (this.#forwarder?.dismissedAtMs ?? Number.POSITIVE_INFINITY) - ARRIVAL_MS_MAX;
     if (beganMs < readUntilMs) this.world.violation(`the entry read and did not answer ${text}`);
     return { outcome: 'failed' };
   }
@@ -143,17 +143,17 @@ export class RedisClient {
   #connect(wanted?: SimNode): void {
     const { world } = this;
     const again = (): void => void world.schedule.after(RECONNECT_MS, () => this.#connect());
-    const entry = wanted ?? pickEntry(world, this.random);
-    if (entry === undefined) {
+    const forwarder = wanted ?? pickForwarder(world, this.random);
+    if (forwarder === undefined) {
       again();
       return;
     }
-    this.#entry = entry;
+    this.#forwarder = forwarder;
     this.#number = ++this.run.tickets.connections;
     this.#connection = new RedisConnection(this.random, this.run.pushed);
-    this.#connection.open(world.network, this.name, entry.redisAddress, () => {
-      const isStopping = entry.dismissedAtMs !== undefined;
-      if (this.run.isCalm && !isStopping) world.violation(`${entry.name} closed the connection of ${this.name}`);
+    this.#connection.open(world.network, this.name, forwarder.redisAddress, () => {
+      const isStopping = forwarder.dismissedAtMs !== undefined;
+      if (this.run.isCalm && !isStopping) world.violation(`${forwarder.name} closed the connection of ${this.name}`);
       this.run.disconnected?.(isStopping);
       again();
     });

@@ -10,7 +10,7 @@ import type { World } from './world.js';
 const DEADLINE_MS = 1_000;
 const PAUSE_MS_MAX = 40;
 /** Time for a failover or a hand-over between two calls. */
-const GAP_MS_MAX = 600;
+const INTERVAL_MS_MAX = 600;
 /** Calls that begin so close to each other race. */
 const RACE_MS_MAX = 1;
 const QUORUM = { ack: 'quorum' } as const;
@@ -63,7 +63,7 @@ export class TouchWorkload {
     const isRivalFirst = this.random.chance(0.5);
     if (isRivalFirst) await ofRival;
     const touch = (henge: Henge) => henge.touchIf(key, TTL_MS.touch, condition, QUORUM);
-    const outcome = outcomeOf(await this.#call(this.#owner, isRivalFirst ? GAP_MS_MAX : RACE_MS_MAX, touch));
+    const outcome = outcomeOf(await this.#call(this.#owner, isRivalFirst ? INTERVAL_MS_MAX : RACE_MS_MAX, touch));
     const rivalOutcome = ofRival === undefined ? 'failed' : outcomeOf(await ofRival);
     const touched: TouchedKey = { key, beganMs, rival, rivalOutcome, isRivalFirst, outcome, seen: [] };
     this.world.note(`touch of ${key} beside ${rival}: ${outcome}`);

@@ -107,7 +107,7 @@ export class Troubles {
       lacksCopy: layouts.some((layout) => lacks(layout, (rf) => rf)),
       isQuorumAbsent,
       hasChangedLeader: leaders.size > 1 && layouts.some(({ view }) => view.rf > 2),
-      lacksEntry: forward !== undefined && troubled.length > 0,
+      lacksForwarder: forward !== undefined && troubled.length > 0,
       hasSlowCopy: recent.some(({ tooSlow, layout }) => tooSlow.some((one) => holdersIn(layout, slot).includes(one))),
       hasIsolatedCopy: recent.some(({ cutOff, layout }) => cutOff.some((one) => holdersIn(layout, slot).includes(one))),
       skewMs: past.at(-1)?.skewMs ?? 0,

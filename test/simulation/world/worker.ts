@@ -24,7 +24,7 @@ import { bootOf, redisPortOf } from './boot.js';
 import { ChannelBugs } from './channel-mutations.js';
 import { dial } from './dial.js';
 import { FeedDialler, IGNORED, mailboxOf } from './feeds.js';
-import { EntryBugs } from './forwarding-mutations.js';
+import { ForwarderBugs } from './forwarding-mutations.js';
 import { sealShort } from './health-mutations.js';
 import {
   forgetMissed,
@@ -61,7 +61,7 @@ export class SimWorker {
   isDead = false;
   readonly #node: Machine;
   readonly #dispatcher: Dispatcher;
-  readonly #bugs: EntryBugs;
+  readonly #bugs: ForwarderBugs;
   readonly #channelBugs: ChannelBugs;
   /** The address at which the other workers of the node open feeds. */
   readonly #mailbox: string;
@@ -141,9 +141,9 @@ export class SimWorker {
     this.#control = new Control(bootOf(node, view), node.arena, this.native, this.core);
     this.#dispatcher = new Dispatcher(this.native, mutatedCore(this.core, this.#mutations), {
       onControl: (frame) => this.#onControl(frame),
-      ended: (connection) => this.core.entry.ended(connection),
+      ended: (connection) => this.core.forwarder.ended(connection),
     });
-    this.#bugs = new EntryBugs(node);
+    this.#bugs = new ForwarderBugs(node);
     this.#channelBugs = new ChannelBugs(node.world.mutations);
     this.#mailbox = mailboxOf(node, this.native.showServing(true));
     node.world.network.listen(this.#mailbox, (end) => this.accept(end, 'feed'));
@@ -429,7 +429,7 @@ export class SimWorker {
   #onControl(frame: ControlFrame): void {
     const { requestId: id, opcode, connection, nodeNumber } = frame;
     const guest = this.#sockets.get(connection)?.guest;
-    if (guest === undefined || this.core.entry.take(frame, guest)) return;
+    if (guest === undefined || this.core.forwarder.take(frame, guest)) return;
     const hello = opcode === Opcode.HELLO ? readHello(frame.extras) : undefined;
     const agreement = hello && hello.role !== Role.CLIENT && negotiate(hello, this.#node.offer);
     if (agreement) {

@@ -112,7 +112,7 @@ const CLOCKS: readonly ((ms: number) => string | number)[] = [
   (ms) => new Date(EPOCH_MS + ms).toISOString(),
 ];
 const logs = fc.record({
-  requests: fc.array(fc.record({ key: fc.nat(5), gapMs: fc.integer({ min: 300, max: 900 }) }), { minLength: 20 }),
+  requests: fc.array(fc.record({ key: fc.nat(5), intervalMs: fc.integer({ min: 300, max: 900 }) }), { minLength: 20 }),
   sizes: fc.array(fc.nat(5_000_000), { minLength: 6, maxLength: 6 }),
   clock: fc.constantFrom(...CLOCKS),
   delimiter: fc.constantFrom(',', ';', '\t'),
@@ -128,10 +128,10 @@ function rowsOf({
   locale,
 }: typeof logs extends fc.Arbitrary<infer T> ? T : never) {
   let ms = 0;
-  const rows = requests.map(({ key, gapMs }) => {
+  const rows = requests.map(({ key, intervalMs }) => {
     const size = sizes[key] ?? 0;
     const cells = [clock(ms), `/item/${key}`, `"${size.toLocaleString(locale)}"`];
-    ms += gapMs;
+    ms += intervalMs;
     return { cells, request: { id: `/item/${key}`, size } };
   });
   return isNewestFirst ? rows.reverse() : rows;

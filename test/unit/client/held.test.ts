@@ -2,16 +2,16 @@
 import { expect, it, vi } from 'vitest';
 import { SteadyClock } from '../../../src/client/base/clock.js';
 import { HengeError } from '../../../src/client/base/errors.js';
-import { Call, Chunk, rawDraft } from '../../../src/client/calls/call.js';
+import { Call, FrameBuffer, rawDraft } from '../../../src/client/calls/call.js';
 import { HeldCalls } from '../../../src/client/calls/held.js';
 import { Opcode, Status } from '../../../src/protocol/index.js';
 
 it('makes one error for an overdue call, however long its queue goes on waiting', () => {
   const errorFor = vi.fn(() => new HengeError('NOT_READY', 'not ready'));
   const held = new HeldCalls(vi.fn(), errorFor);
-  const [chunk, reject] = [new Chunk(64), vi.fn()];
-  chunk.bytes.fill(0);
-  held.add(new Call(rawDraft(Opcode.SET, 50), 50, chunk, vi.fn(), reject), Status.NOT_READY, new Promise(() => {}));
+  const [buffer, reject] = [new FrameBuffer(64), vi.fn()];
+  buffer.bytes.fill(0);
+  held.add(new Call(rawDraft(Opcode.SET, 50), 50, buffer, vi.fn(), reject), Status.NOT_READY, new Promise(() => {}));
   for (let nowMs = 0; nowMs < 1_000; nowMs += 10) held.expire({ isOverdue: (deadlineAt) => deadlineAt <= nowMs });
   expect(reject).toHaveBeenCalledOnce();
   expect(errorFor).toHaveBeenCalledOnce();

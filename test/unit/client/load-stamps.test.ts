@@ -20,8 +20,8 @@ function client() {
     router,
     read,
     stamps,
-    async hits(count: number, gapMs: number, scopeOf: (at: number) => string = () => ''): Promise<void> {
-      for (let at = 0; at < count; at++, router.now += gapMs) {
+    async hits(count: number, intervalMs: number, scopeOf: (at: number) => string = () => ''): Promise<void> {
+      for (let at = 0; at < count; at++, router.now += intervalMs) {
         await call(scopeOf(at));
         stamps.count(false);
       }

@@ -109,9 +109,16 @@ describe('a URL', () => {
 it('a duration is the sum of its parts, in any case and spacing', () => {
   const count = fc.nat(999);
   fc.assert(
-    fc.property(count, count, count, fc.constantFrom('', ' '), fc.boolean(), (hours, minutes, ms, gap, isUpper) => {
-      const text = [hours, 'h', minutes, 'min', ms, 'ms'].join(gap);
-      expect(millisecondsOf(isUpper ? text.toUpperCase() : text)).toBe((hours * 60 + minutes) * 60_000 + ms);
-    }),
+    fc.property(
+      count,
+      count,
+      count,
+      fc.constantFrom('', ' '),
+      fc.boolean(),
+      (hours, minutes, ms, separator, isUpper) => {
+        const text = [hours, 'h', minutes, 'min', ms, 'ms'].join(separator);
+        expect(millisecondsOf(isUpper ? text.toUpperCase() : text)).toBe((hours * 60 + minutes) * 60_000 + ms);
+      },
+    ),
   );
 });

@@ -1,6 +1,6 @@
 /** Equal reads that are not sent yet share one request, and their callers notice nothing of it. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Chunk, Draft } from '../../../src/client/calls/call.js';
+import { Draft, FrameBuffer } from '../../../src/client/calls/call.js';
 import { keyHashOf } from '../../../src/client/calls/shared-reads.js';
 import { writeFrame } from '../../../src/client/connection/frame-writer.js';
 import { type ConnectOptions, Henge } from '../../../src/client/index.js';
@@ -16,15 +16,15 @@ const times = <T>(count: number, call: (index: number) => Promise<T>): Promise<T
   Promise.all(Array.from({ length: count }, (_, index) => call(index)));
 
 function collidingKeys(): [string, string] {
-  const [chunk, draft, random] = [new Chunk(100), new Draft(), seededRandom(1)];
+  const [buffer, draft, random] = [new FrameBuffer(100), new Draft(), seededRandom(1)];
   const keys = new Map<number, string>();
   for (;;) {
     const key = random().toFixed(12);
     draft.key = key;
-    writeFrame(chunk, draft, 1, 0);
-    const known = keys.get(keyHashOf(chunk)) ?? key;
+    writeFrame(buffer, draft, 1, 0);
+    const known = keys.get(keyHashOf(buffer)) ?? key;
     if (known !== key) return [known, key];
-    keys.set(keyHashOf(chunk), key);
+    keys.set(keyHashOf(buffer), key);
   }
 }
 

@@ -1,7 +1,7 @@
 /** When a worker opens and closes its forwarding connections, and how it answers FORWARD meanwhile. */
 import { expect, test } from 'vitest';
 import type { TopologyMember, WorkerEnv } from '../../../src/cluster/index.js';
-import { type Applicant, ForwardingEntry } from '../../../src/cluster/worker/entry.js';
+import { type Applicant, Forwarder } from '../../../src/cluster/worker/forwarder.js';
 import { Forwarding } from '../../../src/cluster/worker/forwarding.js';
 import type { PeerLink } from '../../../src/cluster/worker/peers.js';
 import { FEATURES, Feature, Opcode, readResponse, Status } from '../../../src/protocol/index.js';
@@ -30,7 +30,7 @@ function worker(features = FEATURES) {
   } as unknown as WorkerEnv;
   const link = { has: (feature: number) => (features & feature) !== 0 } as PeerLink;
   const forwarding = new Forwarding(env, { linkTo: () => (world.isLinked ? link : undefined) });
-  const entry = new ForwardingEntry(env, forwarding, () => [A, B]);
+  const forwarder = new Forwarder(env, forwarding, () => [A, B]);
   forwarding.adopt([A, B]);
   const pass = (ms: number): void => {
     world.nowMs += ms;
@@ -38,9 +38,9 @@ function worker(features = FEATURES) {
   };
   const ask = (name: string, client = CLIENT): boolean => {
     const frame = { connection: 9, nodeNumber: 0, requestId: 1, opcode: Opcode.FORWARD };
-    return entry.take({ ...frame, extras: NOTHING, key: Buffer.from(name), value: NOTHING }, client);
+    return forwarder.take({ ...frame, extras: NOTHING, key: Buffer.from(name), value: NOTHING }, client);
   };
-  return { world, forwarding, entry, responses, pass, ask };
+  return { world, forwarding, forwarder, responses, pass, ask };
 }
 
 function connected() {
@@ -66,11 +66,11 @@ test('a node of an older release is never dialled, and the client learns why', (
 });
 
 test('FORWARD is answered once, when the connection stands', () => {
-  const { world, forwarding, entry, ask, responses } = worker();
+  const { world, forwarding, forwarder, ask, responses } = worker();
   ask('b');
   expect(responses).toEqual([]);
   forwarding.dialed(B.number, 7, Feature.FORWARD);
-  entry.review();
+  forwarder.review();
   for (const run of world.timers) run();
   expect(responses).toEqual([[Status.OK, '']]);
 });

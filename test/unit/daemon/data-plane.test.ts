@@ -81,7 +81,7 @@ function serve({ clientsMax = 10, workers = 1, farewellMs = 5_000, onResponses =
         }),
         // These tests send no frames to these.
         operators: {} as OperatorEndpoint,
-        entry: { take: () => false, ended: () => {} },
+        forwarder: { take: () => false, ended: () => {} },
         redis: {} as RedisPort,
         cluster: { onResponses } as unknown as ClusterSide,
         io,

@@ -4,33 +4,33 @@ import { databasePrefixes, reservedKey } from '../../../src/client/base/reserved
 import { relayAmong } from '../../../src/cluster/index.js';
 import { resealed, seal, unseal } from '../../../src/daemon/regions/seal.js';
 import { NoteKind } from '../../../src/protocol/index.js';
-import { batchIn, encodeBatch, entriesIn, entryOf } from '../../../src/regions/entries.js';
+import { batchIn, encodeBatch, recordOf, recordsIn } from '../../../src/regions/log-records.js';
 import { Plan } from '../../../src/regions/plan.js';
 import { firstKept } from '../../../src/regions/retention.js';
 import { forAll } from '../../support/for-all.js';
 
 const bytes = fc.uint8Array({ maxLength: 40 }).map((drawn) => Buffer.from(drawn));
-const entries = fc.array(
+const records = fc.array(
   fc.record({ kind: fc.integer({ min: 0, max: NoteKind.GAP }), bytes }, { noNullPrototype: true }),
 );
 const id = fc.uint8Array({ minLength: 8, maxLength: 8 }).map((drawn) => Buffer.from(drawn).toString('hex'));
 const listOf = (all: readonly { kind: number; bytes: Buffer }[]) =>
-  Buffer.concat(all.map((one) => entryOf(one.kind, one.bytes)));
+  Buffer.concat(all.map((one) => recordOf(one.kind, one.bytes)));
 
 describe('the formats of the log', () => {
   test('entries and batches are read as they were written', () => {
-    forAll(entries, fc.maxSafeNat(), id, id, (all, number, own, previous) => {
-      const batch = { number, id: own, previous, entries: listOf(all) };
+    forAll(records, fc.maxSafeNat(), id, id, (all, number, own, previous) => {
+      const batch = { number, id: own, previous, records: listOf(all) };
       expect(batchIn(encodeBatch(batch))).toEqual(batch);
-      expect(entriesIn(batch.entries)).toEqual(all);
+      expect(recordsIn(batch.records)).toEqual(all);
     });
   });
 
   test('a list that is cut within an entry, or has an unknown kind, ends with a gap', () => {
-    forAll(entries, bytes, fc.nat(), (all, last, cut) => {
-      const entry = entryOf(NoteKind.CHANGE, last);
-      for (const end of [entry.subarray(0, 1 + (cut % (entry.length - 1))), entryOf(NoteKind.GAP + 1, last)]) {
-        const read = entriesIn(Buffer.concat([listOf(all), end]));
+    forAll(records, bytes, fc.nat(), (all, last, cut) => {
+      const record = recordOf(NoteKind.CHANGE, last);
+      for (const end of [record.subarray(0, 1 + (cut % (record.length - 1))), recordOf(NoteKind.GAP + 1, last)]) {
+        const read = recordsIn(Buffer.concat([listOf(all), end]));
         expect(read).toEqual([...all, { kind: NoteKind.GAP, bytes: expect.any(Buffer) }]);
       }
     });
@@ -57,8 +57,8 @@ describe('a plan', () => {
   });
 
   test('leaves out local keys, whatever the origin has declared', () => {
-    const entries = [NoteKind.CHANGE, NoteKind.CLEAR].map((kind) => ({ kind, bytes: Buffer.from('app:shop:cart:7') }));
-    expect([[], ['app:shop:cart:']].map((local) => new Plan(SHARED, entries, local).count)).toEqual([2, 0]);
+    const records = [NoteKind.CHANGE, NoteKind.CLEAR].map((kind) => ({ kind, bytes: Buffer.from('app:shop:cart:7') }));
+    expect([[], ['app:shop:cart:']].map((local) => new Plan(SHARED, records, local).count)).toEqual([2, 0]);
   });
 
   test('the longest prefix says whether a set crosses', () => {

@@ -87,12 +87,12 @@ function paint() {
 /** Fills the slots from a share of their height downward. Edges fall on whole pixels, so that they stay sharp. */
 function fillRange(context, [first, last], share) {
   const [width, height] = [canvas.width / COLUMNS, canvas.height / ROWS];
-  const gap = $('map').className === 'large' ? Math.round(devicePixelRatio) : 0;
+  const spacing = $('map').className === 'large' ? Math.round(devicePixelRatio) : 0;
   for (let row = Math.floor(first / COLUMNS); row * COLUMNS <= last; row++) {
     const left = Math.round(Math.max(0, first - row * COLUMNS) * width);
     const right = Math.round(Math.min(COLUMNS, last + 1 - row * COLUMNS) * width);
-    const top = Math.round(row * height + share * (height - gap));
-    context.fillRect(left, top, right - left, Math.round((row + 1) * height) - gap - top);
+    const top = Math.round(row * height + share * (height - spacing));
+    context.fillRect(left, top, right - left, Math.round((row + 1) * height) - spacing - top);
   }
 }
 

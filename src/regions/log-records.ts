@@ -9,7 +9,7 @@
 import type { LogPosition } from '../cluster/index.js';
 import { NoteKind } from '../protocol/index.js';
 
-export interface Entry {
+export interface LogRecord {
   readonly kind: number;
   readonly bytes: Buffer;
 }
@@ -18,56 +18,56 @@ export interface Batch {
   readonly number: number;
   readonly id: string;
   readonly previous: string;
-  readonly entries: Buffer;
+  readonly records: Buffer;
 }
 
-const ENTRY_HEAD_BYTES = 3;
+const RECORD_HEAD_BYTES = 3;
 const BATCH_HEAD_BYTES = 24;
 /** About what a batch takes in memory besides its entries. */
 const BATCH_COST_BYTES = 128;
 
-export function entryOf(kind: number, bytes: Buffer): Buffer {
+export function recordOf(kind: number, bytes: Buffer): Buffer {
   const head = Buffer.from([kind, 0, 0]);
   head.writeUInt16LE(bytes.length, 1);
   return Buffer.concat([head, bytes]);
 }
 
 /** Changes are missing here. `reason` is shown to the followers' operators. */
-export const gapEntry = (reason: string): Buffer => entryOf(NoteKind.GAP, Buffer.from(reason));
+export const gapRecord = (reason: string): Buffer => recordOf(NoteKind.GAP, Buffer.from(reason));
 
 /** Bytes that cannot be read count as a gap. */
-export function entriesIn(list: Buffer): Entry[] {
-  const entries: Entry[] = [];
+export function recordsIn(list: Buffer): LogRecord[] {
+  const records: LogRecord[] = [];
   for (let at = 0, end = 0; at < list.length; at = end) {
     const kind = list[at] as number;
-    end = at + ENTRY_HEAD_BYTES + (at + ENTRY_HEAD_BYTES <= list.length ? list.readUInt16LE(at + 1) : 0);
+    end = at + RECORD_HEAD_BYTES + (at + RECORD_HEAD_BYTES <= list.length ? list.readUInt16LE(at + 1) : 0);
     if (end > list.length || kind > NoteKind.GAP) {
-      return [...entries, { kind: NoteKind.GAP, bytes: Buffer.from('its log has an entry that cannot be read') }];
+      return [...records, { kind: NoteKind.GAP, bytes: Buffer.from('its log has an entry that cannot be read') }];
     }
-    entries.push({ kind, bytes: list.subarray(at + ENTRY_HEAD_BYTES, end) });
+    records.push({ kind, bytes: list.subarray(at + RECORD_HEAD_BYTES, end) });
   }
-  return entries;
+  return records;
 }
 
-export function encodeBatch({ number, id, previous, entries }: Batch): Buffer {
+export function encodeBatch({ number, id, previous, records }: Batch): Buffer {
   const head = Buffer.alloc(BATCH_HEAD_BYTES);
   head.writeDoubleLE(number);
   head.write(id + previous, 8, 'hex');
-  return Buffer.concat([head, entries]);
+  return Buffer.concat([head, records]);
 }
 
 export function batchIn(value: unknown): Batch | undefined {
   if (!(value instanceof Uint8Array) || value.length < BATCH_HEAD_BYTES) return undefined;
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
   const [id, previous] = [bytes.toString('hex', 8, 16), bytes.toString('hex', 16, BATCH_HEAD_BYTES)];
-  return { number: bytes.readDoubleLE(), id, previous, entries: bytes.subarray(BATCH_HEAD_BYTES) };
+  return { number: bytes.readDoubleLE(), id, previous, records: bytes.subarray(BATCH_HEAD_BYTES) };
 }
 
 export const isAt = (batch: Batch | undefined, { number, id }: LogPosition): batch is Batch =>
   batch?.number === number && batch.previous === id;
 
-export const positionAfter = ({ offset }: LogPosition, { number, id, entries }: Batch): LogPosition => ({
+export const positionAfter = ({ offset }: LogPosition, { number, id, records }: Batch): LogPosition => ({
   number: number + 1,
   id,
-  offset: offset + entries.length + BATCH_COST_BYTES,
+  offset: offset + records.length + BATCH_COST_BYTES,
 });

@@ -52,7 +52,7 @@ interface Request {
   readonly features: number;
 }
 
-export class ForwardingEntry {
+export class Forwarder {
   /** By connection. */
   readonly #waiting = new Map<number, Request>();
   /** The targets' numbers, by connection. */

@@ -11,7 +11,7 @@ const TRIED_COST = 4;
 const SILENT_COST = 2;
 const SHUNNED_COST = 1;
 
-export class Entries {
+export class Forwarders {
   /** Some node of the cluster can forward. */
   isOffered = false;
   /** Some member has answered at the address that it advertises, so this client is not shut out from all of them. */
@@ -69,9 +69,12 @@ export const SUBSCRIBE_FRAME = requestFrame({ opcode: Opcode.SUBSCRIBE, id: HELL
  * The step of a handshake that makes the connection stand for one to the member `target`. Returns why that failed, or
  * undefined. The entry passes the NOOP on, so its answer proves that the target runs.
  */
-export function* askToForward(entry: Welcome, target: string): Generator<Buffer, string | undefined, ResponseFrame> {
-  const who = `is node '${entry.nodeName}'`;
-  if ((entry.features & Feature.FORWARD) === 0) return `${who}, whose release cannot forward to '${target}'`;
+export function* askToForward(
+  forwarder: Welcome,
+  target: string,
+): Generator<Buffer, string | undefined, ResponseFrame> {
+  const who = `is node '${forwarder.nodeName}'`;
+  if ((forwarder.features & Feature.FORWARD) === 0) return `${who}, whose release cannot forward to '${target}'`;
   const key = Buffer.from(target);
   for (const request of [requestFrame({ opcode: Opcode.FORWARD, id: HELLO_ID, key }), NOOP_FRAME]) {
     const { status, value } = yield request;
