@@ -109,7 +109,7 @@ class Load {
       for (size_t place = 0; place < options_.depth; place++) request(*connection, place);
       flush(*connection);
     }
-    while (inFlight_ > 0) turn();
+    while (inFlight_ > 0) iterate();
     stoppedNs_ = nowNs();
   }
 
@@ -130,7 +130,7 @@ class Load {
  private:
   static unsigned long long big(uint64_t number) { return static_cast<unsigned long long>(number); }
 
-  void turn() {
+  void iterate() {
     epoll_event events[EVENTS_MAX];
     int ready = 0;
     for (const uint64_t untilNs = nowNs() + AWAKE_NS; ready == 0 && nowNs() < untilNs;) {
@@ -140,13 +140,13 @@ class Load {
     if (ready == 0) fail(std::to_string(inFlight_) + " requests were not answered within 5 s");
     for (int index = 0; index < ready; index++) {
       auto& connection = *static_cast<Connection*>(events[index].data.ptr);
-      if ((events[index].events & (EPOLLIN | EPOLLHUP | EPOLLERR)) != 0) answer(connection);
+      if ((events[index].events & (EPOLLIN | EPOLLHUP | EPOLLERR)) != 0) readReplies(connection);
       flush(connection);
     }
   }
 
   // Hot path: runs once per chunk of answers. Does not allocate once the buffers have grown.
-  void answer(Connection& connection) {
+  void readReplies(Connection& connection) {
     if (!connection.socket.receive()) return;
     nowNs_ = nowNs();
     Reply reply;

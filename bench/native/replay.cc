@@ -81,7 +81,7 @@ class Replay {
   }
 
  private:
-  struct Answer {
+  struct Response {
     Outcome outcome = Outcome::FAILED;
     size_t bytes = 0;
   };
@@ -112,9 +112,9 @@ class Replay {
     }
   }
 
-  static void check(const Answer& answer, const Request& request) {
-    const bool isWrong = answer.outcome == Outcome::HIT ? answer.bytes != request.valueBytes
-                                                        : answer.outcome != Outcome::MISS;
+  static void check(const Response& response, const Request& request) {
+    const bool isWrong = response.outcome == Outcome::HIT ? response.bytes != request.valueBytes
+                                                          : response.outcome != Outcome::MISS;
     if (isWrong) fail("a get was answered wrongly for item " + std::to_string(request.item));
   }
 
@@ -123,7 +123,7 @@ class Replay {
   std::string out_;
   std::string value_;
   std::unordered_set<uint32_t> seen_;
-  Answer replies_[WINDOW_MAX];
+  Response replies_[WINDOW_MAX];
   std::string lastRefusal_;
 };
 

@@ -151,7 +151,7 @@ napi_value makeArena(napi_env env, const std::shared_ptr<Memory>& memory) {
   const napi_value object = makeObject(env, Class::ARENA, std::make_unique<ArenaBox>(memory));
   setField(env, object, "slots", makeNumber(env, memory->view().slotCount()));
   setField(env, object, "slotsPerSegment", makeNumber(env, memory->view().geometry.slotsPerSegment));
-  const uint32_t rfMax = memory->view().rowEntries / ROW_ENTRIES_A_COPY;
+  const uint32_t rfMax = memory->view().replicasPerSet / REPLICAS_PER_COPY;
   setField(env, object, "rfMax", makeNumber(env, rfMax));
   setField(env, object, "valueBytesMax", makeNumber(env, memory->valueBytesMax()));
   setField(env, object, "linksMax", makeNumber(env, memory->view().ringCount));

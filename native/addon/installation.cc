@@ -11,12 +11,12 @@ namespace {
 
 // The entries of a typed array. False after it has thrown: there are not as many as wanted.
 template <typename Element>
-bool readEntries(napi_env env, const Fields& fields, const char* name, napi_typedarray_type type, size_t wanted,
-                 const Element** entries) {
+bool readElements(napi_env env, const Fields& fields, const char* name, napi_typedarray_type type, size_t wanted,
+                  const Element** elements) {
   size_t length = 0;
   void* data = nullptr;
   if (!fields.at(name).array(type, &data, &length)) return false;
-  *entries = static_cast<const Element*>(data);
+  *elements = static_cast<const Element*>(data);
   if (length == wanted) return true;
   const std::string message =
       std::string(name) + " has " + std::to_string(wanted) + " entries, not " + std::to_string(length);
@@ -32,32 +32,33 @@ bool readInstallation(napi_env env, napi_value value, const View& view, Installa
       !fields.at("rf").integer(1, RF_MAX, &installation->rf) ||
       !fields.optional("settledRf").integer(0, RF_MAX, &installation->settledRf) ||
       !fields.at("isFounding").boolean(&installation->isFounding) ||
-      !readEntries(env, fields, "replicaSetOf", napi_uint16_array, slots, &installation->rowOf)) {
+      !readElements(env, fields, "replicaSetOf", napi_uint16_array, slots, &installation->replicaSetOf)) {
     return false;
   }
-  installation->rowCount = size_t{*std::max_element(installation->rowOf, installation->rowOf + slots)} + 1;
-  const size_t entries = installation->rowCount * ROW_MAX;
-  if (!readEntries(env, fields, "replicaSets", napi_uint16_array, entries, &installation->rows) ||
-      !readEntries(env, fields, "roles", napi_uint8_array, entries, &installation->roles)) {
+  installation->replicaSetCount =
+      size_t{*std::max_element(installation->replicaSetOf, installation->replicaSetOf + slots)} + 1;
+  const size_t elements = installation->replicaSetCount * REPLICAS_MAX;
+  if (!readElements(env, fields, "replicaSets", napi_uint16_array, elements, &installation->replicaSets) ||
+      !readElements(env, fields, "roles", napi_uint8_array, elements, &installation->roles)) {
     return false;
   }
-  for (size_t i = 0; i < entries; i++) {
-    if (roleOf(installation->roles[i]) <= RowRole::RECEIVER) continue;
+  for (size_t i = 0; i < elements; i++) {
+    if (roleOf(installation->roles[i]) <= ReplicaRole::RECEIVER) continue;
     napi_throw_range_error(env, nullptr,
                            (std::to_string(installation->roles[i]) + " is not a role of a row's entry").c_str());
     return false;
   }
-  if (std::max(installation->rf, installation->settledRf) * ROW_ENTRIES_A_COPY <= view.rowEntries) return true;
+  if (std::max(installation->rf, installation->settledRf) * REPLICAS_PER_COPY <= view.replicasPerSet) return true;
   napi_throw_range_error(env, nullptr, "The arena was made for fewer copies of everything");
   return false;
 }
 
 }  // namespace
 
-napi_value installEpoch(napi_env env, napi_value value, View& view, uint32_t place) {
+napi_value installEpoch(napi_env env, napi_value value, View& view, uint32_t workerIndex) {
   Installation installation;
   if (!readInstallation(env, value, view, &installation)) return nullptr;
-  Installer installer(view, place);
+  Installer installer(view, workerIndex);
   napi_value nothing = nullptr;
   napi_get_undefined(env, &nothing);
   if (!installer.install(installation)) return nothing;

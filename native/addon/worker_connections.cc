@@ -234,17 +234,18 @@ napi_value greet(const Call& call, WorkerBox& box) {
   int32_t connection = -1;
   uint8_t role = 0;
   uint16_t node = 0;
-  std::string_view answer;
+  std::string_view response;
   if (!readConnection(call, &connection)) return nullptr;
   if (!call.at(1, "role").integer(protocol::Role::CLIENT, protocol::Role::FEED, &role)) return nullptr;
-  if (!call.at(2, "nodeNumber").integer(0, UINT16_MAX, &node) || !call.at(3, "response").bytes(&answer)) return nullptr;
+  if (!call.at(2, "nodeNumber").integer(0, UINT16_MAX, &node) || !call.at(3, "response").bytes(&response))
+    return nullptr;
   std::shared_ptr<Rights> rights;
   if (!readRights(call, 4, &rights)) return nullptr;
   box.wake();
   const bool isRefused =
       role == protocol::Role::CLIENT && box.loop() != nullptr && box.loop()->refusesClient(connection);
   return makeValue(call.env(),
-                   !isRefused && box.engine().greet(connection, role, node, std::string(answer), std::move(rights)));
+                   !isRefused && box.engine().greet(connection, role, node, std::string(response), std::move(rights)));
 }
 
 // Calls a method of the engine. The thread that has the sockets then does what the method noted.
@@ -284,7 +285,7 @@ napi_value showServing(const Call& call, WorkerBox& box) {
   bool isShown = false;
   if (!isByHand(call, box) || !call.at(0, "isServing").boolean(&isShown)) return nullptr;
   box.engine().showConnections(isShown);
-  return makeNumber(call.env(), box.worker().store().place());
+  return makeNumber(call.env(), box.worker().store().workerIndex());
 }
 
 // ---- news -----------------------------------------------------------------------------------------------------------
@@ -352,7 +353,7 @@ std::vector<Method> connectionMethods() {
       {"deliver", locked<deliver>},
       {"greet", locked<greet>},
       {"login", locked<login>},
-      {"respond", locked<tell<&Engine::answer>>},
+      {"respond", locked<tell<&Engine::respond>>},
       {"publish", locked<tell<&Engine::publish>>},
       {"publishSlots", locked<tell<&Engine::publishSlots>>},
       {"subscribe", locked<tell<&Engine::subscribe>>},

@@ -9,12 +9,12 @@ static napi_value makeValue(napi_env env, const HeardBeat& heard) {
   return makeRecord(env, "nodeNumber, epoch", heard.node, heard.epoch);
 }
 
-static napi_value makeValue(napi_env env, const BeatAnswer& answer) {
+static napi_value makeValue(napi_env env, const BeatResponse& response) {
   napi_value incarnation = nullptr;
-  napi_create_bigint_uint64(env, answer.incarnation, &incarnation);
+  napi_create_bigint_uint64(env, response.incarnation, &incarnation);
   return makeRecord(env, "connection, nodeNumber, epoch, incarnation, isLacking, isEmptied, withheld",
-                    answer.connection, answer.node, answer.epoch, incarnation, answer.isLacking, answer.isEmptied,
-                    answer.withheld);
+                    response.connection, response.node, response.epoch, incarnation, response.isLacking,
+                    response.isEmptied, response.withheld);
 }
 
 static napi_value makeValue(napi_env env, const ClockOffset& offset) {
@@ -23,7 +23,7 @@ static napi_value makeValue(napi_env env, const ClockOffset& offset) {
 
 static napi_value makeValue(napi_env env, const LinkReading& link) {
   return makeRecord(env, "connection, responses, roundTrips, roundTripMs, waitedMs, owedMs, isAhead", link.connection,
-                    link.answers, link.roundTrips, link.roundTripMs, link.waitedMs, link.owedMs, link.isAhead);
+                    link.responses, link.roundTrips, link.roundTripMs, link.waitedMs, link.owedMs, link.isAhead);
 }
 
 namespace {
@@ -48,7 +48,7 @@ napi_value takeHeartbeatNews(const Call& call, WorkerBox& box) {
   if (!beats.hasNews()) return nullptr;
   const BeatNews news = beats.takeNews();
   hold.unlock();
-  return makeRecord(call.env(), "heard, responses", news.heard, news.answers);
+  return makeRecord(call.env(), "heard, responses", news.heard, news.responses);
 }
 
 }  // namespace

@@ -96,7 +96,8 @@ napi_value itemCounts(const Call& call, WorkerBox& box) {
 }
 
 napi_value install(const Call& call, WorkerBox& box) {
-  napi_value installed = installEpoch(call.env(), call.argument(0), box.memory().view(), box.worker().store().place());
+  napi_value installed =
+      installEpoch(call.env(), call.argument(0), box.memory().view(), box.worker().store().workerIndex());
   // Frames of other nodes may have waited for this epoch.
   box.wake();
   return installed;
@@ -132,7 +133,7 @@ std::vector<Method> slotMethods() {
       {"install", unlocked<install>},
       {"slotSets", unlocked<slotSets>},
       {"countUnsynced", unlocked<unsynced>},
-      {"isMaintenanceWorker", unlocked<copies<&Copies::siblings, &Siblings::isSteward>>},
+      {"isMaintenanceWorker", unlocked<copies<&Copies::siblings, &Siblings::isMaintenanceWorker>>},
       {"reigns", locked<copies<&Copies::slots, &SlotStates::reigns>>},
       {"peerBits", locked<copies<&Copies::catchUp, &CatchUp::peerBits>>},
       {"peerNews", locked<copies<&Copies::peers, &PeerStatus::news>>},
@@ -147,7 +148,7 @@ std::vector<Method> slotMethods() {
       {"failCatchUp", locked<copies<&Copies::catchUp, &CatchUp::fail>>},
       {"forgottenSince", locked<copies<&Copies::catchUp, &CatchUp::forgottenSince>>},
       {"declareSynced", locked<copies<&Copies::catchUp, &CatchUp::declareSynced>>},
-      {"finishFailover", locked<copies<&Copies::slots, &SlotStates::finishTakeOver>>},
+      {"finishFailover", locked<copies<&Copies::slots, &SlotStates::finishFailover>>},
       {"seal", locked<copies<&Copies::handOver, &HandOver::seal>>},
       {"sealLagging", locked<copies<&Copies::handOver, &HandOver::sealLagging>>},
       {"unseal", locked<copies<&Copies::handOver, &HandOver::unseal>>},

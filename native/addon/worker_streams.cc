@@ -17,9 +17,9 @@ static napi_value makeValue(napi_env env, const StreamReport& report) {
 }
 
 static napi_value makeValue(napi_env env, const LinkResponse& response) {
-  const LinkAnswer& answer = response.answer;
-  const napi_value made = makeRecord(env, "connection, requestId, status, extras, value", answer.connection,
-                                     answer.requestId, answer.status, answer.extras, answer.value);
+  const LinkReply& reply = response.reply;
+  const napi_value made = makeRecord(env, "connection, requestId, status, extras, value", reply.connection,
+                                     reply.requestId, reply.status, reply.extras, reply.value);
   if (response.report) setField(env, made, "report", makeValue(env, *response.report));
   return made;
 }
@@ -85,7 +85,7 @@ napi_value tellStreams(const Call& call, WorkerBox& box) {
   return invoke(call, box.engine().streams(), Method);
 }
 
-napi_value takeAnswers(const Call& call, WorkerBox& box) {
+napi_value takeResponses(const Call& call, WorkerBox& box) {
   // Making the result may start a garbage collection, which the I/O thread should not wait for.
   std::unique_lock<EngineLock> hold(box.lock());
   const std::vector<LinkResponse> responses = box.engine().streams().takeResponses();
@@ -103,7 +103,7 @@ napi_value streamsDueInMs(const Call& call, WorkerBox& box) {
 std::vector<Method> streamMethods() {
   return {
       {"stream", unlocked<stream>},            // takes the lock itself
-      {"takeResponses", unlocked<takeAnswers>},  // likewise
+      {"takeResponses", unlocked<takeResponses>},  // likewise
       {"stopStream", locked<tellStreams<&Streams::stop>>},
       {"paceStreams", locked<tellStreams<&Streams::setPace>>},
       {"streamsDueInMs", locked<streamsDueInMs>},

@@ -166,15 +166,16 @@ napi_value monitor(const Call& call, WorkerBox& box) {
   const uint64_t now = nowOf(box);
   for (const std::string& prefix : prefixes) side.header().requests.monitor(prefix, now, now + MONITOR_MS);
   const KeyFilter filter(std::move(prefixes));
-  std::string positions(PLACES_MAX * sizeof(uint64_t), 0);
+  std::string positions(WORKER_INDEXES_MAX * sizeof(uint64_t), 0);
   std::vector<RequestLine> lines;
   uint64_t dropped = 0;
-  for (uint32_t place = 0; place < PLACES_MAX; place++) {
-    if (!side.isUsed(place)) continue;
-    const auto& ring = side.notebook(place).requests.monitored;
+  for (uint32_t workerIndex = 0; workerIndex < WORKER_INDEXES_MAX; workerIndex++) {
+    if (!side.isUsed(workerIndex)) continue;
+    const auto& ring = side.notebook(workerIndex).requests.monitored;
     const uint64_t to = ring.ended.load();
-    const uint64_t from = given.size() == positions.size() ? load<uint64_t>(given.data() + place * sizeof to) : to;
-    store(positions.data() + place * sizeof to, to);
+    const uint64_t from =
+        given.size() == positions.size() ? load<uint64_t>(given.data() + workerIndex * sizeof to) : to;
+    store(positions.data() + workerIndex * sizeof to, to);
     // A position ahead of the ring is from before a restart.
     const uint64_t lost = ring.read(from <= to ? from : 0, to, [&](const RequestLine& line) {
       if (filter.find(line.key.view()) < 0) return;

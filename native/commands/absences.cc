@@ -41,8 +41,8 @@ void Absences::revoke(uint64_t hash) {
 
 // Workers that outlived their daemon have another side memory than those of the next one.
 bool Absences::isSharedByAll() const {
-  for (uint32_t place = 1; place < PLACES_MAX; place++) {
-    if (view_.places[place].pid != 0 && !view_.side->isUsed(place)) return false;
+  for (uint32_t workerIndex = 1; workerIndex < WORKER_INDEXES_MAX; workerIndex++) {
+    if (view_.workers[workerIndex].pid != 0 && !view_.side->isUsed(workerIndex)) return false;
   }
   return view_.side->header().token == view_.header->sideToken;
 }

@@ -9,65 +9,65 @@ namespace henge {
 
 namespace {
 
-bool refuse(Answer* answer, protocol::Status status) {
-  answer->status = status;
+bool refuse(OperationResult* result, protocol::Status status) {
+  result->status = status;
   return false;
 }
 
 }  // namespace
 
-bool Admission::mayReadOther(const Operation& operation, Answer* answer) const {
+bool Admission::mayReadOther(const Operation& operation, OperationResult* result) const {
   const Slot& word = view_.slots[operation.slot];
   const auto state = static_cast<SlotState>(word.state);
   const uint32_t level = operation.flags & protocol::RequestFlag::LEVEL_MASK;
   const bool isDeposed = (word.flags & SlotFlag::DEPOSED) != 0;
   const bool isLeader = state == SlotState::PRIMARY && !isDeposed;
   const bool isGiven = state == SlotState::PRIMARY && (word.flags & SlotFlag::GIVEN) != 0;
-  if (state == SlotState::NONE || isGiven) return moved(answer, word);
-  if (level == ReadLevel::NEAREST || level == ReadLevel::DEGRADED) return isLeader || mayReadCopy(operation, answer);
-  if (isCopy(state)) return moved(answer, word);
-  if (!isLeader) return refuse(answer, protocol::Status::NOT_READY);
+  if (state == SlotState::NONE || isGiven) return moved(result, word);
+  if (level == ReadLevel::NEAREST || level == ReadLevel::DEGRADED) return isLeader || mayReadCopy(operation, result);
+  if (isCopy(state)) return moved(result, word);
+  if (!isLeader) return refuse(result, protocol::Status::NOT_READY);
   if (level != ReadLevel::QUORUM) return true;
-  if (isMiscounted(operation)) return refuse(answer, protocol::Status::NOT_READY);
-  answer->rowLinkCount = static_cast<uint8_t>(links_.votersUp(operation.slot, answer->rowLinks));
+  if (isMiscounted(operation)) return refuse(result, protocol::Status::NOT_READY);
+  result->replicaLinkCount = static_cast<uint8_t>(links_.votersUp(operation.slot, result->replicaLinks));
   const bool isMerging = (word.flags & SlotFlag::MERGING) != 0;
-  return !isMerging && answer->rowLinkCount >= links_.acksFor(WriteLevel::QUORUM, operation.slot)
+  return !isMerging && result->replicaLinkCount >= links_.acksFor(WriteLevel::QUORUM, operation.slot)
              ? true
-             : lacksCopies(answer);
+             : lacksCopies(result);
 }
 
-bool Admission::mayReadCopy(const Operation& operation, Answer* answer) const {
+bool Admission::mayReadCopy(const Operation& operation, OperationResult* result) const {
   const Slot& word = view_.slots[operation.slot];
   const auto state = static_cast<SlotState>(word.state);
   const bool isDetached = (word.flags & SlotFlag::DETACHED) != 0;
   const bool isAttached = state == SlotState::REPLICA && !isDetached;
-  const uint32_t leader = view_.row(operation.slot).entries[0].peer;
+  const uint32_t leader = view_.replicaSet(operation.slot).replicas[0].peer;
   if ((operation.flags & protocol::RequestFlag::LEVEL_MASK) == ReadLevel::NEAREST) {
-    const bool isRecent = isAttached && !lagsBehind(view_, leader, store_.chunkMs());
-    return isRecent || refuse(answer, protocol::Status::NOT_IN_SYNC);
+    const bool isRecent = isAttached && !lagsBehind(view_, leader, store_.cachedNowMs());
+    return isRecent || refuse(result, protocol::Status::NOT_IN_SYNC);
   }
   // A node that the client does not ask may have acknowledged writes (docs/internals/replication.md, rules 12 and 30).
   const bool isProven = (word.flags & SlotFlag::UNPROVEN) == 0 ||
                         (leader < PEERS_MAX && view_.peers[leader].provenEpoch.load() >= word.epoch);
   if (isAttached && isProven) return true;
-  const bool wasInSync = isProven && isDetached && (state == SlotState::REPLICA || state == SlotState::TAKING_OVER);
-  if (!wasInSync && !isCompared(operation)) return refuse(answer, protocol::Status::NOT_IN_SYNC);
-  answer->hints |= wasInSync ? protocol::Hint::DEGRADED : protocol::Hint::DEGRADED | protocol::Hint::LACKING;
+  const bool wasInSync = isProven && isDetached && (state == SlotState::REPLICA || state == SlotState::FAILING_OVER);
+  if (!wasInSync && !isCompared(operation)) return refuse(result, protocol::Status::NOT_IN_SYNC);
+  result->hints |= wasInSync ? protocol::Hint::DEGRADED : protocol::Hint::DEGRADED | protocol::Hint::LACKING;
   return true;
 }
 
-bool Admission::mayWriteOther(const Operation& operation, Answer* answer) const {
+bool Admission::mayWriteOther(const Operation& operation, OperationResult* result) const {
   const Slot& word = view_.slots[operation.slot];
   const auto state = static_cast<SlotState>(word.state);
-  if (!isLed(state) || (word.flags & SlotFlag::GIVEN) != 0) return moved(answer, word);
+  if (!isLed(state) || (word.flags & SlotFlag::GIVEN) != 0) return moved(result, word);
   constexpr uint8_t SHUT = SlotFlag::DEPOSED | SlotFlag::SEALED;
   const bool isReady = state == SlotState::PRIMARY && (word.flags & SHUT) == 0 && !store_.memory().isFenced();
-  if (!isReady || isMiscounted(operation)) return refuse(answer, protocol::Status::NOT_READY);
+  if (!isReady || isMiscounted(operation)) return refuse(result, protocol::Status::NOT_READY);
   if (operation.acksNeeded == 0) return true;
-  uint8_t voters[ROW_MAX - 1];
+  uint8_t voters[REPLICAS_MAX - 1];
   const bool isMerging = (word.flags & SlotFlag::MERGING) != 0;
   const bool canSucceed = !isMerging && links_.votersUp(operation.slot, voters) >= operation.acksNeeded;
-  return canSucceed ? true : lacksCopies(answer);
+  return canSucceed ? true : lacksCopies(result);
 }
 
 // Tags and the links between regions are built to survive the loss of their keys, so they do not wait.
@@ -79,7 +79,7 @@ bool Admission::isKeyInDoubt(const Index& index, const Operation& operation) con
   return store_.clears().find(operation.key, Version{unsureBefore, 0, 0}) == nullptr;
 }
 
-Verdict Admission::judgeInDoubt(const Index& index, const Operation& operation, Answer* answer) const {
+Verdict Admission::judgeInDoubt(const Index& index, const Operation& operation, OperationResult* result) const {
   using Kind = Verdict::Kind;
   // Fencing tokens are versions, and must rise also with a single copy.
   if (operation.acksNeeded == 0 && reserved::isOfLock(operation.key)) return {};
@@ -89,7 +89,7 @@ Verdict Admission::judgeInDoubt(const Index& index, const Operation& operation, 
   if (store_.clears().find(operation.key, last) != nullptr) last = {};
   const bool comparesVersion = isWrite(operation.opcode) && (operation.flags & protocol::RequestFlag::IF_VERSION) != 0;
   if (operation.acksNeeded > 0 || (comparesVersion && isSaturated(last))) {
-    refuseInDoubt(answer);
+    refuseInDoubt(result);
     return {Kind::REFUSED, last};
   }
   const bool mustKeepLast = last.epoch != 0 || (entry.exists() && !last.isZero());
@@ -98,14 +98,14 @@ Verdict Admission::judgeInDoubt(const Index& index, const Operation& operation, 
   return {isHidden || lacksToken ? Kind::UNCACHED : Kind::PROVISIONAL, last};
 }
 
-bool Admission::refuseInDoubt(Answer* answer) const {
-  answer->hints |= protocol::Hint::LACKING;
-  return lacksCopies(answer);
+bool Admission::refuseInDoubt(OperationResult* result) const {
+  result->hints |= protocol::Hint::LACKING;
+  return lacksCopies(result);
 }
 
-bool Admission::lacksCopies(Answer* answer) const {
+bool Admission::lacksCopies(OperationResult* result) const {
   tooFewCopies_++;
-  return refuse(answer, protocol::Status::NOT_READY);
+  return refuse(result, protocol::Status::NOT_READY);
 }
 
 // The acknowledgements were counted before the lock was taken. The slot's replication factor may have changed since.
@@ -115,10 +115,10 @@ bool Admission::isMiscounted(const Operation& operation) const {
 
 // Names the slot's epoch, which is ahead of the store's during an installation. With the older epoch, repeated
 // redirects would use up the client's retry budget, and its calls would fail.
-bool Admission::moved(Answer* answer, const Slot& word) const {
-  answer->epoch = std::max(word.epoch, view_.header->epoch.load(std::memory_order_relaxed));
+bool Admission::moved(OperationResult* result, const Slot& word) const {
+  result->epoch = std::max(word.epoch, view_.header->epoch.load(std::memory_order_relaxed));
   store_.counters().moved++;
-  return refuse(answer, protocol::Status::MOVED);
+  return refuse(result, protocol::Status::MOVED);
 }
 
 }  // namespace henge

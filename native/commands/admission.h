@@ -27,46 +27,46 @@ class Admission {
   Admission(Store& store, ReplicaLinks& links) : store_(store), view_(store.view()), links_(links) {}
 
   // False: *answer has the refusal. Hot path: a read of a slot that this node leads needs one comparison.
-  bool mayRead(const Operation& operation, Answer* answer) const {
+  bool mayRead(const Operation& operation, OperationResult* result) const {
     const Slot& word = view_.slots[operation.slot];
     const uint32_t level = operation.flags & protocol::RequestFlag::LEVEL_MASK;
     if (word.state == static_cast<uint8_t>(SlotState::PRIMARY) && (word.flags | level) == 0) return true;
-    return mayReadOther(operation, answer);
+    return mayReadOther(operation, result);
   }
   // Hot path: an ordinary write needs two loads.
-  bool mayWrite(const Operation& operation, Answer* answer) const {
+  bool mayWrite(const Operation& operation, OperationResult* result) const {
     const Slot& word = view_.slots[operation.slot];
     const bool isPlain =
         word.state == static_cast<uint8_t>(SlotState::PRIMARY) && (word.flags | operation.level) == 0;
     if (__builtin_expect(isPlain && view_.header->fenceAtMs.load(std::memory_order_relaxed) == 0, 1)) return true;
-    return mayWriteOther(operation, answer);
+    return mayWriteOther(operation, result);
   }
   // Whether absent members may have a newer state of the key (docs/internals/replication.md, rule 21).
   bool isInDoubt(const Index& index, const Operation& operation) const {
     return Coverage(view_).isInDoubt(operation.slot) && isKeyInDoubt(index, operation);
   }
   // For a request above level `one` whose result depends on its key's state. False: *answer has the refusal.
-  bool knowsKey(const Index& index, const Operation& operation, Answer* answer) const {
-    return !isInDoubt(index, operation) || refuseInDoubt(answer);
+  bool knowsKey(const Index& index, const Operation& operation, OperationResult* result) const {
+    return !isInDoubt(index, operation) || refuseInDoubt(result);
   }
   // For every write of every protocol that is not blind. REFUSED: *answer has the refusal.
-  Verdict judgeDependent(const Index& index, const Operation& operation, Answer* answer) const {
-    return isInDoubt(index, operation) ? judgeInDoubt(index, operation, answer) : Verdict();
+  Verdict judgeDependent(const Index& index, const Operation& operation, OperationResult* result) const {
+    return isInDoubt(index, operation) ? judgeInDoubt(index, operation, result) : Verdict();
   }
   // Refuses a request for want of copies, and counts it. Returns false.
-  bool lacksCopies(Answer* answer) const;
+  bool lacksCopies(OperationResult* result) const;
   // Requests that were refused because too few copies could have confirmed them.
   uint64_t tooFewCopies() const { return tooFewCopies_; }
 
  private:
-  bool mayReadOther(const Operation& operation, Answer* answer) const;
-  bool mayReadCopy(const Operation& operation, Answer* answer) const;
-  bool mayWriteOther(const Operation& operation, Answer* answer) const;
+  bool mayReadOther(const Operation& operation, OperationResult* result) const;
+  bool mayReadCopy(const Operation& operation, OperationResult* result) const;
+  bool mayWriteOther(const Operation& operation, OperationResult* result) const;
   bool isMiscounted(const Operation& operation) const;
   bool isKeyInDoubt(const Index& index, const Operation& operation) const;
-  Verdict judgeInDoubt(const Index& index, const Operation& operation, Answer* answer) const;
-  bool refuseInDoubt(Answer* answer) const;
-  bool moved(Answer* answer, const Slot& word) const;
+  Verdict judgeInDoubt(const Index& index, const Operation& operation, OperationResult* result) const;
+  bool refuseInDoubt(OperationResult* result) const;
+  bool moved(OperationResult* result, const Slot& word) const;
 
   Store& store_;
   View& view_;

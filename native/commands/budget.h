@@ -23,21 +23,21 @@ using Clock = std::function<uint64_t()>;
 
 class Budget {
  public:
-  static constexpr uint64_t TURN_NS = 1'000'000;
-  static constexpr uint64_t LOW_NS = TURN_NS / 2;
+  static constexpr uint64_t QUANTUM_NS = 1'000'000;
+  static constexpr uint64_t LOW_NS = QUANTUM_NS / 2;
   // The turn of a transaction that cannot succeed with pauses, because other clients keep changing its keys.
-  static constexpr uint64_t LONG_TURN_NS = 250'000'000;
+  static constexpr uint64_t LONG_QUANTUM_NS = 250'000'000;
 
   explicit Budget(Clock clock) : clock_(std::move(clock)) {}
 
-  void beginTurn(uint64_t nowNs) {
+  void beginQuantum(uint64_t nowNs) {
     spentNs_ = lookedAtNs_ = 0;
-    turnNs_ = TURN_NS;
-    lateAtNs_ = nowNs + 2 * TURN_NS;
+    quantumNs_ = QUANTUM_NS;
+    lateAtNs_ = nowNs + 2 * QUANTUM_NS;
   }
-  void lengthenTurn() {
-    turnNs_ += LONG_TURN_NS;
-    lateAtNs_ += LONG_TURN_NS;
+  void lengthenQuantum() {
+    quantumNs_ += LONG_QUANTUM_NS;
+    lateAtNs_ += LONG_QUANTUM_NS;
   }
 
   void spend(uint64_t ns) { spentNs_ += ns; }
@@ -55,9 +55,9 @@ class Budget {
   bool isSpent() {
     if (spentNs_ >= lookedAtNs_ + LOOK_NS) {
       lookedAtNs_ = spentNs_;
-      if (clock_() > lateAtNs_) spentNs_ = std::max(spentNs_, turnNs_);
+      if (clock_() > lateAtNs_) spentNs_ = std::max(spentNs_, quantumNs_);
     }
-    return spentNs_ >= turnNs_;
+    return spentNs_ >= quantumNs_;
   }
 
  private:
@@ -69,7 +69,7 @@ class Budget {
 
   const Clock clock_;
   uint64_t spentNs_ = 0;
-  uint64_t turnNs_ = TURN_NS;
+  uint64_t quantumNs_ = QUANTUM_NS;
   uint64_t lookedAtNs_ = 0;         // work at the last reading of the clock
   uint64_t lateAtNs_ = UINT64_MAX;  // by the clock
 };

@@ -24,7 +24,7 @@ std::optional<protocol::Status> runClearStep(Executor& executor, const ClearScop
   if (isEverywhere) *step = markedStep(protocol::Horizon::ALL_MARKED);
   if (!crosses || !status) return status;
   notes.forget(standIn);
-  Answer marked;
+  OperationResult marked;
   marked.number = static_cast<int64_t>(step->horizon);
   return *status == protocol::Status::OK ? notes.noteClear(scope, asker, marked) : status;
 }

@@ -21,7 +21,8 @@ struct ClearStep {
 // The answer to a first step that has marked the keys.
 inline ClearStep markedStep(int64_t horizon) { return {1, static_cast<uint64_t>(horizon), 0}; }
 
-// Runs the step and moves it on. No result: the asker gets the status later, and in Answer::number the horizon.
+// Runs the step and moves it on. No result: the asker gets the status later, and in OperationResult::number the
+// horizon.
 std::optional<protocol::Status> runClearStep(Executor& executor, const ClearScope& scope, uint8_t level,
                                              const Asker& asker, ClearStep* step);
 // A step after the first one.

@@ -49,8 +49,8 @@ Status Commits::read(const Operation& operation, size_t valueBytesMax, ItemCopy*
   // The second round has room for the value, unless it has grown: nothing is allocated under the lock.
   for (size_t bytes = 0;; copy->value.reserve(bytes)) {
     const Guard guard(store_.locker(), store_.segmentOf(operation.slot));
-    Answer answer = answerOf(Status::BUSY);
-    if (!guard.holds() || !admission_.mayRead(operation, &answer)) return answer.status;
+    OperationResult result = resultWith(Status::BUSY);
+    if (!guard.holds() || !admission_.mayRead(operation, &result)) return result.status;
     Index index = store_.indexOf(operation.slot);
     const Entry entry = store_.findLiving(&index, operation);
     copy->seen = seenOf(index, entry, operation);
@@ -111,7 +111,7 @@ bool Commits::stage(std::vector<Change>* changes, size_t* bytes) {
 
 // Decides what becomes of each write if a key that was read is in doubt. False: the commit is refused.
 bool Commits::judge(const Index& index, std::vector<Change>* changes, uint8_t acksNeeded) const {
-  Answer refusal;
+  OperationResult refusal;
   bool hasReadInDoubt = false;
   for (const Change& change : *changes) {
     if (!change.expected || !admission_.isInDoubt(index, change.operation)) continue;
@@ -138,9 +138,9 @@ Status Commits::tryCommit(std::vector<Change>* changes, uint8_t level, uint8_t a
   slot.acksNeeded = acksNeeded;
   const bool writes = std::any_of(changes->begin(), changes->end(), needsVotes);
   const Guard guard(store_.locker(), store_.segmentOf(slot.slot));
-  Answer answer = answerOf(Status::BUSY);
-  if (!guard.holds()) return answer.status;
-  if (!(writes ? admission_.mayWrite(slot, &answer) : admission_.mayRead(slot, &answer))) return answer.status;
+  OperationResult result = resultWith(Status::BUSY);
+  if (!guard.holds()) return result.status;
+  if (!(writes ? admission_.mayWrite(slot, &result) : admission_.mayRead(slot, &result))) return result.status;
   Index index = store_.indexOf(slot.slot);
   if (!judge(index, changes, acksNeeded)) return Status::NOT_IN_SYNC;
   uint64_t growth = 0;
@@ -156,7 +156,7 @@ Status Commits::tryCommit(std::vector<Change>* changes, uint8_t level, uint8_t a
     growth += Retention(view_).growthOf(entry, change.draft);
     *bytes += Record::sizeOf(view_, change.draft) + HEAD_BYTES_MAX;
   }
-  if (growth > 0 && !Protection(view_, store_.place()).admitsWrite(growth)) {
+  if (growth > 0 && !Protection(view_, store_.workerIndex()).admitsWrite(growth)) {
     view_.header->protectionsRefused.fetch_add(1, std::memory_order_relaxed);
     return Status::PROTECTED_FULL;
   }
@@ -181,7 +181,8 @@ void Commits::draft(const Entry& entry, Change* change) {
   const Record record = entry.exists() ? Record(view_, entry.offset()) : Record();
   Draft& draft = change->draft = isTouch(*change) ? record.draft() : Draft();
   draft.expiresAt = change->expiresAt;
-  if (operation.opcode == Opcode::DELETE) fillTombstone(&draft, change->place, store_.chunkMs() + TOMBSTONE_LIFE_MS);
+  if (operation.opcode == Opcode::DELETE)
+    fillTombstone(&draft, change->place, store_.cachedNowMs() + TOMBSTONE_LIFE_MS);
   if (operation.opcode == Opcode::SET) {
     fill(&draft, operation.key, operation.value, change->chain);
     draft.encoding = operation.encoding;

@@ -9,7 +9,9 @@ namespace {
 
 using protocol::Status;
 
-bool wasRead(const Answer& answer) { return answer.status == Status::OK || answer.status == Status::NOT_FOUND; }
+bool wasRead(const OperationResult& result) {
+  return result.status == Status::OK || result.status == Status::NOT_FOUND;
+}
 
 bool isAtOne(const Operation& operation) { return (operation.flags & protocol::RequestFlag::LEVEL_MASK) == 0; }
 
@@ -39,27 +41,28 @@ uint32_t Executor::noteTogether(const Operation* operations, size_t count, const
 }
 
 // A write whose condition does not hold changes nothing, and must not cross. A probe finds that out.
-bool Executor::runShared(Operation* operation, const Asker& asker, char* out, Answer* answer) {
+bool Executor::runShared(Operation* operation, const Asker& asker, char* out, OperationResult* result) {
   if (isConditional(*operation)) {
     operation->isProbe = true;
-    const bool isAnswered = runHere(operation, asker, out, answer);
+    const bool isFinished = runHere(operation, asker, out, result);
     operation->isProbe = false;
-    if (!answer->wouldChange) return isAnswered;
+    if (!result->wouldChange) return isFinished;
   }
   entries_.clear();
   SharedKeys::appendEntry(*operation, &entries_);
   const Note note = notes_.write(operation->slot, entries_, asker, isAtOne(*operation));
-  *answer = note.refusal;
-  return !note.isWritten() || runNoted(note, operation, asker, out, answer);
+  *result = note.refusal;
+  return !note.isWritten() || runNoted(note, operation, asker, out, result);
 }
 
-bool Executor::runNoted(const Note& note, Operation* operation, const Asker& asker, char* out, Answer* answer) {
-  if (note.ticket == 0) return runHere(operation, asker, out, answer);
+bool Executor::runNoted(const Note& note, Operation* operation, const Asker& asker, char* out,
+                        OperationResult* result) {
+  if (note.ticket == 0) return runHere(operation, asker, out, result);
   const Asker standIn = isAtOne(*operation) ? Asker() : notes_.after(note, asker);
-  if (!runHere(operation, standIn, out, answer)) return false;
+  if (!runHere(operation, standIn, out, result)) return false;
   if (standIn.askers != nullptr) notes_.forget(standIn);
-  if (!wasRead(*answer)) return true;
-  notes_.hold(note, asker, *operation, *answer, {out, answer->valueBytes});
+  if (!wasRead(*result)) return true;
+  notes_.hold(note, asker, *operation, *result, {out, result->valueBytes});
   return false;
 }
 
@@ -78,17 +81,17 @@ Status Executor::noteChanges(const std::vector<Change>& changes, uint8_t level, 
   return Status::OK;
 }
 
-bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char* out, Answer* answer) {
-  *answer = answerOf(Status::BUSY);
+bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char* out, OperationResult* result) {
+  *result = resultWith(Status::BUSY);
   const bool isRead = !isWrite(operation.opcode);
   if (!isRead && leader_.crowdsLinks(asker.connection, operation.slot, operation.acksNeeded)) return true;
-  if (!leader_.hasRoomFor(asker.connection) || !mayCountVotes(answer)) return true;
-  *answer = worker_.execute(operation, out);
-  const bool isCheck = answer->needsCheck && !operation.isShortcut;
-  if (!isCheck && (isRead ? !wasRead(*answer) : worker_.written().linkCount == 0)) return true;
+  if (!leader_.hasRoomFor(asker.connection) || !mayCountVotes(result)) return true;
+  *result = worker_.execute(operation, out);
+  const bool isCheck = result->needsCheck && !operation.isShortcut;
+  if (!isCheck && (isRead ? !wasRead(*result) : worker_.written().linkCount == 0)) return true;
   Pending pending = pendingOf(operation, asker);
-  pending.answer = *answer;
-  if (answer->valueBytes > 0) pending.value.assign(out, answer->valueBytes);
+  pending.result = *result;
+  if (result->valueBytes > 0) pending.value.assign(out, result->valueBytes);
   if (isRead) leader_.read(std::move(pending));
   else if (isCheck) leader_.check(std::move(pending));
   else leader_.write(std::move(pending), worker_.written());
@@ -96,8 +99,8 @@ bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char
 }
 
 // False: *answer has the refusal.
-bool Executor::mayCountVotes(Answer* answer) {
-  return !leader_.isolation().mayBeReplaced() || worker_.admission().lacksCopies(answer);
+bool Executor::mayCountVotes(OperationResult* result) {
+  return !leader_.isolation().mayBeReplaced() || worker_.admission().lacksCopies(result);
 }
 
 Status Executor::commit(std::vector<Change>* changes, uint8_t level, const Asker& asker, size_t* waiting) {
@@ -109,7 +112,7 @@ Status Executor::commit(std::vector<Change>* changes, uint8_t level, const Asker
   size_t keyBytes = 0;
   for (const Change& change : *changes) keyBytes += change.operation.key.size();
   if (acksNeeded > 0 && !leader_.hasRoomFor(asker.connection, changes->size(), keyBytes)) return Status::BUSY;
-  Answer refusal;
+  OperationResult refusal;
   const bool waits = acksNeeded > 0 && std::any_of(changes->begin(), changes->end(), needsVotes);
   if (waits && leader_.crowdsLinks(asker.connection, slot, acksNeeded)) return Status::BUSY;
   if (waits && !mayCountVotes(&refusal)) return refusal.status;
@@ -124,7 +127,7 @@ Status Executor::commit(std::vector<Change>* changes, uint8_t level, const Asker
       leader_.send(change.written);
     } else if (needsVotes(change)) {
       Pending pending = pendingOf(change.operation, asker);
-      pending.answer.version = change.before;
+      pending.result.version = change.before;
       if (change.operation.opcode == protocol::Opcode::NOOP) leader_.check(std::move(pending));
       else leader_.write(std::move(pending), change.written);
       ++*waiting;
@@ -133,13 +136,13 @@ Status Executor::commit(std::vector<Change>* changes, uint8_t level, const Asker
   return status;
 }
 
-void Executor::confirmed(const Pending& pending) { tell(pending, pending.answer, pending.value); }
+void Executor::confirmed(const Pending& pending) { tell(pending, pending.result, pending.value); }
 
 // A read, a clear or a refused write may be repeated. A write may have been applied. The check of a commit counts as
 // one: other keys may have changed, and later commands of its Redis client may have run.
 void Executor::failed(const Pending& pending) {
   const bool isWrite = pending.kind == Pending::Kind::WRITE && !pending.isRefusal();
-  tell(pending, answerOf(isWrite ? Status::NOT_ENOUGH_REPLICAS : Status::NOT_READY), {});
+  tell(pending, resultWith(isWrite ? Status::NOT_ENOUGH_REPLICAS : Status::NOT_READY), {});
 }
 
 void Executor::outdated(Pending pending) {
@@ -152,13 +155,13 @@ void Executor::outdated(Pending pending) {
   worker_.prepare(&operation, 1);
   leader_.countVotes(&operation);
   pending.needed = operation.acksNeeded;
-  pending.answer = worker_.execute(operation, scratch_.get());
-  pending.value.assign(scratch_.get(), pending.answer.valueBytes);
-  if (wasRead(pending.answer) && pending.needed > 0) leader_.read(std::move(pending));
+  pending.result = worker_.execute(operation, scratch_.get());
+  pending.value.assign(scratch_.get(), pending.result.valueBytes);
+  if (wasRead(pending.result) && pending.needed > 0) leader_.read(std::move(pending));
   else confirmed(pending);
 }
 
-void Executor::tell(const Pending& pending, const Answer& answer, std::string_view value) {
+void Executor::tell(const Pending& pending, const OperationResult& result, std::string_view value) {
   // The notes count a request when they pass its answer on.
   if (pending.asker.askers != &notes_)
     worker_.counters().durations[static_cast<size_t>(pending.asker.timed)].add(nowNs_ - pending.asker.beganNs);
@@ -166,7 +169,7 @@ void Executor::tell(const Pending& pending, const Answer& answer, std::string_vi
   operation.opcode = pending.opcode;
   operation.flags = pending.flags;
   operation.key = pending.key;
-  pending.asker.askers->answer(pending.asker, operation, answer, value);
+  pending.asker.askers->respond(pending.asker, operation, result, value);
 }
 
 }  // namespace henge

@@ -28,36 +28,36 @@ class Executor final : private Verdicts {
 
   // Runs a prepared operation. `out` receives the answer's value. False: the asker gets the result later.
   // HOT: once for each operation; allocates only for one that waits.
-  bool run(Operation* operation, const Asker& asker, char* out, Answer* answer) {
-    if (worker_.shared().crosses(*operation)) return runShared(operation, asker, out, answer);
-    return runHere(operation, asker, out, answer);
+  bool run(Operation* operation, const Asker& asker, char* out, OperationResult* result) {
+    if (worker_.shared().crosses(*operation)) return runShared(operation, asker, out, result);
+    return runHere(operation, asker, out, result);
   }
   // Writes one note for several of at most 32 prepared operations that cross to other regions. Returns a bit for each
   // of those, which the caller then runs by runNoted().
   uint32_t noteTogether(const Operation* operations, size_t count, const Asker& asker, Note* note);
-  bool runNoted(const Note& note, Operation* operation, const Asker& asker, char* out, Answer* answer);
+  bool runNoted(const Note& note, Operation* operation, const Asker& asker, char* out, OperationResult* result);
   // Commits changes of one slot at this level. Adds to *waiting the writes whose results the asker gets later.
   protocol::Status commit(std::vector<Change>* changes, uint8_t level, const Asker& asker, size_t* waiting);
 
  private:
-  bool runHere(Operation* operation, const Asker& asker, char* out, Answer* answer) {
+  bool runHere(Operation* operation, const Asker& asker, char* out, OperationResult* result) {
     const bool isOne = (operation->flags & protocol::RequestFlag::LEVEL_MASK) == 0;
     operation->level = operation->acksNeeded = 0;
     if (!isOne) leader_.countVotes(operation);
-    if (operation->acksNeeded > 0) return runWithVotes(*operation, asker, out, answer);
-    *answer = worker_.execute(*operation, out);
+    if (operation->acksNeeded > 0) return runWithVotes(*operation, asker, out, result);
+    *result = worker_.execute(*operation, out);
     if (worker_.written().linkCount > 0) leader_.send(worker_.written());
     return true;
   }
-  bool runShared(Operation* operation, const Asker& asker, char* out, Answer* answer);
+  bool runShared(Operation* operation, const Asker& asker, char* out, OperationResult* result);
   protocol::Status noteChanges(const std::vector<Change>& changes, uint8_t level, const Asker& asker,
                                std::vector<Note>* notes);
-  bool runWithVotes(const Operation& operation, const Asker& asker, char* out, Answer* answer);
-  bool mayCountVotes(Answer* answer);
+  bool runWithVotes(const Operation& operation, const Asker& asker, char* out, OperationResult* result);
+  bool mayCountVotes(OperationResult* result);
   void confirmed(const Pending& pending) override;
   void failed(const Pending& pending) override;
   void outdated(Pending pending) override;
-  void tell(const Pending& pending, const Answer& answer, std::string_view value);
+  void tell(const Pending& pending, const OperationResult& result, std::string_view value);
 
   Worker& worker_;
   Leader leader_;

@@ -22,10 +22,10 @@ bool hasNoTrace(Store& store, const Operation& operation) {
 }  // namespace
 
 // The present time in the format of Times::lease; never 0.
-uint16_t FillLeases::leaseNow() const { return static_cast<uint16_t>((store_.chunkMs() / LEASE_TICK_MS | 1) << 1); }
+uint16_t FillLeases::leaseNow() const { return static_cast<uint16_t>((store_.cachedNowMs() / LEASE_TICK_MS | 1) << 1); }
 
 // Gives the lease of a record to this caller, unless another one holds it: then `met` gets the hint LOADING.
-void FillLeases::lease(const Operation& operation, const Entry& entry, Answer* met) {
+void FillLeases::lease(const Operation& operation, const Entry& entry, OperationResult* met) {
   const uint32_t lease = Record(view_, entry.offset()).times().lease;
   const uint32_t given = lease & LEASE_GIVEN;
   const uint32_t ageMs = static_cast<uint16_t>(leaseNow() - given) / 2 * LEASE_TICK_MS;
@@ -53,15 +53,15 @@ void FillLeases::setLease(const Operation& operation, const Entry& entry, uint16
 }
 
 // Gives the lease of a missing key, as lease() does. False: no tombstone's version can be its token.
-bool FillLeases::leaseDeleted(const Operation& operation, Answer* met) {
+bool FillLeases::leaseDeleted(const Operation& operation, OperationResult* met) {
   const Entry entry = findToken(operation);
   if (!entry.exists()) return false;
   lease(operation, entry, met);
   const Record tombstone(view_, entry.offset());
-  const uint64_t expiresAt = std::max(tombstone.expiresAt(), store_.chunkMs() + LEASE_LIFE_MS);
+  const uint64_t expiresAt = std::max(tombstone.expiresAt(), store_.cachedNowMs() + LEASE_LIFE_MS);
   tombstone.setTimes({expiresAt, tombstone.times().lease});
   met->version = tombstone.version();
-  met->ttlMs = tombstone.expiresAt() - store_.chunkMs();
+  met->ttlMs = tombstone.expiresAt() - store_.cachedNowMs();
   return true;
 }
 
@@ -72,7 +72,7 @@ bool FillLeases::leaseDeleted(const Operation& operation, Answer* met) {
 Entry FillLeases::findToken(const Operation& operation) const {
   const Index index = store_.indexOf(operation.slot);
   const Entry entry = index.findTombstone(operation.hash, operation.slot);
-  if (!entry.exists() || Record(view_, entry.offset()).isExpired(store_.chunkMs())) return {};
+  if (!entry.exists() || Record(view_, entry.offset()).isExpired(store_.cachedNowMs())) return {};
   const Record tombstone(view_, entry.offset());
   const uint32_t leaderEpoch = view_.slots[operation.slot].leaderEpoch;
   const bool isOwnSuccessor = isSuccessor(tombstone.version()) && tombstone.times().lease != 0 &&

@@ -24,8 +24,8 @@ class FillLeases {
  public:
   explicit FillLeases(Store& store) : store_(store), view_(store.view()), writer_(store.writer()) {}
 
-  void lease(const Operation& operation, const Entry& entry, Answer* met);
-  bool leaseDeleted(const Operation& operation, Answer* met);
+  void lease(const Operation& operation, const Entry& entry, OperationResult* met);
+  bool leaseDeleted(const Operation& operation, OperationResult* met);
   uint16_t leaseNow() const;
   bool isToken(const Operation& operation) const;
 

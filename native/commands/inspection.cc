@@ -57,7 +57,7 @@ void describeMissing(Store& store, const Index& index, const Operation& key, Key
   facts->removal = store.side().removals().find(store.side().idOf(key.hash));
   // A successor lacks the time of its delete, which the note of the removal has.
   const bool hasTime = entry.exists() && !isSuccessor(tombstone.version());
-  if (hasTime && isOfDelete(tombstone.version(), tombstone.expiresAt(), store.chunkMs())) {
+  if (hasTime && isOfDelete(tombstone.version(), tombstone.expiresAt(), store.cachedNowMs())) {
     facts->version = tombstone.version();
     // A reader deletes the head of a value that has lost chunks, and then reports the eviction.
     const bool wasBroken =
@@ -98,7 +98,7 @@ KeyFacts inspect(Store& store, std::string_view key) {
   const Record record(store.view(), entry.offset());
   facts.version = record.version();
   facts.isHidden = store.isHidden(record, operation.slot);
-  if (record.isExpired(store.chunkMs())) facts.removal = {Cause::EXPIRED, record.expiresAt(), 0};
+  if (record.isExpired(store.cachedNowMs())) facts.removal = {Cause::EXPIRED, record.expiresAt(), 0};
   else if (store.isCleared(record)) noteClear(*store.clears().find(record), &facts);
   else if (!facts.isHidden) describeItem(index, record, &facts);
   if (facts.isPresent && isMarker(key)) describeMarker(store, record, operation.hash, &facts);
@@ -172,9 +172,9 @@ void divideAmongIds(const PastReads& sample, PastReads* past) {
 
 PastReads pastReads(const SideMemory& side, const KeyFilter& filter, uint64_t nowMs) {
   PastReads past, sample;
-  for (uint32_t place = 0; place < PLACES_MAX; place++) {
-    if (!side.isUsed(place)) continue;
-    for (const ReadTables& tables : side.notebook(place).reads) {
+  for (uint32_t workerIndex = 0; workerIndex < WORKER_INDEXES_MAX; workerIndex++) {
+    if (!side.isUsed(workerIndex)) continue;
+    for (const ReadTables& tables : side.notebook(workerIndex).reads) {
       if (tables.period != 0 && tables.period >= nowMs / PERIOD_MS) addReads(tables, filter, &past, &sample);
     }
   }

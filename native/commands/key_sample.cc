@@ -10,15 +10,15 @@ namespace henge {
 
 std::vector<SampledKey> KeySample::take() {
   seen_ = 0;
-  gap_ = 0;
+  untilSample_ = 0;
   weight_ = 1;
   return std::exchange(keys_, {});
 }
 
 void KeySample::copy(const Operation* operations, size_t count) {
   size_t at = 0;
-  while (count - at > gap_) {
-    at += gap_;
+  while (count - at > untilSample_) {
+    at += untilSample_;
     const Operation& operation = operations[at++];
     const bool isOwnRead = operation.opcode == protocol::Opcode::GET && purposeOf(operation) >= protocol::Purpose::OWN;
     SampledKey sampled{operation.slot, std::string(operation.key.substr(0, BYTES_MAX)),
@@ -27,9 +27,9 @@ void KeySample::copy(const Operation* operations, size_t count) {
     else keys_[static_cast<size_t>(random() * KEYS_MAX)] = std::move(sampled);
     if (keys_.size() < KEYS_MAX) continue;
     weight_ *= std::exp(std::log(random()) / KEYS_MAX);
-    gap_ = static_cast<uint64_t>(std::log(random()) / std::log1p(-weight_));
+    untilSample_ = static_cast<uint64_t>(std::log(random()) / std::log1p(-weight_));
   }
-  gap_ -= count - at;
+  untilSample_ -= count - at;
 }
 
 // Between 0 and 1, without either.

@@ -29,8 +29,8 @@ class KeySample {
   // Takes prepared operations. HOT: once for each batch, and usually two additions.
   void add(const Operation* operations, size_t count) {
     seen_ += count;
-    if (count > gap_) copy(operations, count);
-    else gap_ -= count;
+    if (count > untilSample_) copy(operations, count);
+    else untilSample_ -= count;
   }
 
   // The number of keys since the last take(), and the sample of them.
@@ -44,8 +44,8 @@ class KeySample {
 
   std::vector<SampledKey> keys_;
   uint64_t seen_ = 0;
-  uint64_t gap_ = 0;      // keys to pass over before the next one is copied
-  double weight_ = 1;     // W in the paper
+  uint64_t untilSample_ = 0;  // keys to pass over before the next one is copied
+  double weight_ = 1;         // W in the paper
   uint64_t random_ = 1;
 };
 

@@ -14,10 +14,10 @@ uint8_t outcomeOf(uint8_t first, Cause cause) { return static_cast<uint8_t>(firs
 
 // Of a client that does not say. Its first read of a key that is being loaded looks like its polls, so the loader's
 // miss counts for all callers.
-bool seemsOfApp(const Operation& operation, const Answer& answer) {
+bool seemsOfApp(const Operation& operation, const OperationResult& result) {
   constexpr uint8_t WITHOUT_READ = protocol::RequestFlag::NO_VALUE | protocol::RequestFlag::RENEW;
   const bool isForLease = wantsLease(operation) && (operation.flags & WITHOUT_READ) != 0;
-  const bool isPoll = answer.status != protocol::Status::OK && (answer.hints & protocol::Hint::LOADING) != 0;
+  const bool isPoll = result.status != protocol::Status::OK && (result.hints & protocol::Hint::LOADING) != 0;
   return !isForLease && !isPoll && !reserved::isReserved(operation.key);
 }
 
@@ -41,7 +41,7 @@ uint32_t ReadSampler::take(uint64_t* random) {
   }
   weight_ = free_ > 0 ? 1 : stride_;
   // A fixed gap could meet the same key of a loop every time.
-  gap_ = weight_ == 1 ? 1 : 1 + static_cast<uint32_t>(splitmix(random) % (2 * weight_ - 1));
+  untilSample_ = weight_ == 1 ? 1 : 1 + static_cast<uint32_t>(splitmix(random) % (2 * weight_ - 1));
   return weight;
 }
 
@@ -50,21 +50,21 @@ void ReadSampler::tick() {
   taken_ = 0;
 }
 
-void ReadCounter::countOther(const Operation& operation, const Answer& answer, std::string_view value) {
+void ReadCounter::countOther(const Operation& operation, const OperationResult& result, std::string_view value) {
   const uint8_t purpose = purposeOf(operation);
-  if (purpose == Purpose::OWN || (purpose == Purpose::UNSAID && !seemsOfApp(operation, answer))) {
+  if (purpose == Purpose::OWN || (purpose == Purpose::UNSAID && !seemsOfApp(operation, result))) {
     notebook_.otherReads++;
     return;
   }
-  if (answer.status != protocol::Status::OK) return countMiss(operation, Cause::ABSENT);
-  const Unwrapped inner = Unwrapped::of(answer.encoding, value);
+  if (result.status != protocol::Status::OK) return countMiss(operation, Cause::ABSENT);
+  const Unwrapped inner = Unwrapped::of(result.encoding, value);
   // getOrSet asks for the lease, and reports a stale value that it cannot use.
   const bool takesStale = purpose == Purpose::APP_STALE || (operation.flags & protocol::RequestFlag::LEASE) != 0 ||
                           (operation.encoding & Purpose::SHARED_STALE) == Purpose::SHARED_STALE;
   if (!takesStale && inner.isStale(freshnessClockMs(store_.view(), inner.encoding)))
     return countMiss(operation, Cause::EXPIRED);
-  const bool isUnjudged = purpose == Purpose::UNSAID && answer.encoding == protocol::Encoding::TAGGED;
-  countHit(operation, answer.valueBytes + inner.chunkedBytes(), isUnjudged ? ReadOutcome::UNJUDGED : ReadOutcome::HIT);
+  const bool isUnjudged = purpose == Purpose::UNSAID && result.encoding == protocol::Encoding::TAGGED;
+  countHit(operation, result.valueBytes + inner.chunkedBytes(), isUnjudged ? ReadOutcome::UNJUDGED : ReadOutcome::HIT);
 }
 
 // An evicted key would be missing with any memory, if a clear has covered it since.

@@ -13,7 +13,7 @@ namespace henge {
 class ReadSampler {
  public:
   // HOT. 0: this read is not looked at.
-  uint32_t next(uint64_t* random) { return --gap_ == 0 ? take(random) : 0; }
+  uint32_t next(uint64_t* random) { return --untilSample_ == 0 ? take(random) : 0; }
   void tick();
   void beginPeriod() { free_ = FREE; }
 
@@ -23,7 +23,7 @@ class ReadSampler {
 
   uint32_t take(uint64_t* random);
 
-  uint32_t gap_ = 1;
+  uint32_t untilSample_ = 1;
   uint32_t weight_ = 1;  // of the read at the end of the gap
   uint32_t stride_ = 1;
   uint32_t taken_ = 0;
@@ -32,14 +32,15 @@ class ReadSampler {
 
 class ReadCounter {
  public:
-  explicit ReadCounter(Store& store) : store_(store), side_(store.side()), notebook_(side_.notebook(store.place())) {}
+  explicit ReadCounter(Store& store)
+      : store_(store), side_(store.side()), notebook_(side_.notebook(store.workerIndex())) {}
 
   // Takes a GET that was answered OK or NOT_FOUND, with its value. HOT: a plain hit costs a counter and two tests.
-  void count(const Operation& operation, const Answer& answer, const char* value) {
-    const bool isPlain = (answer.encoding & protocol::Encoding::KIND_MASK) < protocol::Encoding::FRESH_UNTIL;
-    if (purposeOf(operation) != protocol::Purpose::APP || !isPlain || answer.status != protocol::Status::OK)
-      return countOther(operation, answer, {value, answer.valueBytes});
-    countHit(operation, answer.valueBytes, ReadOutcome::HIT);
+  void count(const Operation& operation, const OperationResult& result, const char* value) {
+    const bool isPlain = (result.encoding & protocol::Encoding::KIND_MASK) < protocol::Encoding::FRESH_UNTIL;
+    if (purposeOf(operation) != protocol::Purpose::APP || !isPlain || result.status != protocol::Status::OK)
+      return countOther(operation, result, {value, result.valueBytes});
+    countHit(operation, result.valueBytes, ReadOutcome::HIT);
   }
   void countHit(const Operation& operation, uint32_t valueBytes, uint8_t outcome) {
     store_.counters().hits += callersOf(operation);
@@ -68,8 +69,8 @@ class ReadCounter {
   static uint32_t bytesOf(const Operation& operation, uint32_t valueBytes) {
     return static_cast<uint32_t>(operation.key.size()) + valueBytes + ITEM_OVERHEAD_BYTES;
   }
-  uint64_t now() const { return store_.chunkMs(); }
-  void countOther(const Operation& operation, const Answer& answer, std::string_view value);
+  uint64_t now() const { return store_.cachedNowMs(); }
+  void countOther(const Operation& operation, const OperationResult& result, std::string_view value);
   Cause causeOf(const Operation& operation, const Removal& removal);
   void addMiss(const Operation& operation, Cause cause, uint32_t weight);
   void add(const Operation& operation, uint8_t outcome, double count, uint32_t weight);
@@ -80,7 +81,7 @@ class ReadCounter {
   Notebook& notebook_;
   ReadSampler hits_;
   ReadSampler misses_;
-  uint64_t random_ = store_.place();
+  uint64_t random_ = store_.workerIndex();
 };
 
 }  // namespace henge

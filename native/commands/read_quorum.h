@@ -19,18 +19,18 @@ class ReadQuorum {
  public:
   using Ranks = uint32_t;
 
-  // `isTakeOver`: the former leader's row is not known, so every present copy must answer.
-  ReadQuorum(const View& view, uint16_t slot, bool isTakeOver)
+  // `isFailover`: the former leader's row is not known, so every present copy must answer.
+  ReadQuorum(const View& view, uint16_t slot, bool isFailover)
       : epoch_(view.header->epoch.load(std::memory_order_acquire)),
         rf_(static_cast<int>(view.header->rf.load(std::memory_order_relaxed))),
-        isTakeOver_(isTakeOver) {
-    const Row row = view.rowCopy(slot);
-    for (uint32_t rank = 0; rank < row.length; rank++) {
-      const RowEntry& entry = row.entries[rank];
-      if (roleOf(entry.role) == RowRole::AWAY) continue;
-      nodes_[rank] = view.nodeOf(entry);
-      if (roleOf(entry.role) != RowRole::RECEIVER) voters_ |= 1U << rank;
-      if ((entry.role & RowMark::NEXT) != 0) nextVoters_ |= 1U << rank;
+        isFailover_(isFailover) {
+    const ReplicaSet replicaSet = view.replicaSetCopy(slot);
+    for (uint32_t rank = 0; rank < replicaSet.length; rank++) {
+      const Replica& replica = replicaSet.replicas[rank];
+      if (roleOf(replica.role) == ReplicaRole::AWAY) continue;
+      nodes_[rank] = view.nodeOf(replica);
+      if (roleOf(replica.role) != ReplicaRole::RECEIVER) voters_ |= 1U << rank;
+      if ((replica.role & ReplicaMark::NEXT) != 0) nextVoters_ |= 1U << rank;
     }
   }
 
@@ -39,18 +39,18 @@ class ReadQuorum {
   // 0: there is no copy to ask.
   uint16_t nodeAt(uint32_t rank) const { return ((voters_ | nextVoters_) >> rank & 1) != 0 ? nodes_[rank] : 0; }
 
-  bool isMet(Ranks answered, Ranks inSync) const {
+  bool isMet(Ranks responded, Ranks inSync) const {
     const int spared = rf_ / 2;
     return rf_ > 1 && __builtin_popcount(voters_ & inSync) >= rf_ - spared &&
-           __builtin_popcount(voters_ & ~answered) <= (isTakeOver_ ? 0 : spared) &&
-           __builtin_popcount(nextVoters_ & ~answered) <= spared;
+           __builtin_popcount(voters_ & ~responded) <= (isFailover_ ? 0 : spared) &&
+           __builtin_popcount(nextVoters_ & ~responded) <= spared;
   }
 
  private:
   uint32_t epoch_;
   int rf_;
-  bool isTakeOver_;
-  std::array<uint16_t, ROW_MAX> nodes_ = {};
+  bool isFailover_;
+  std::array<uint16_t, REPLICAS_MAX> nodes_ = {};
   Ranks voters_ = 0;
   Ranks nextVoters_ = 0;
 };

@@ -4,54 +4,54 @@
 
 namespace henge {
 
-Answer Reads::get(const Operation& operation, char* out) {
+OperationResult Reads::get(const Operation& operation, char* out) {
   const uint32_t number = view_.segmentOf(operation.slot);
   Segment* segment = &view_.segments[number];
   const Guard guard(store_.locker(), segment);
   if (!guard.holds()) {
     store_.counters().busy++;
-    return answerOf(protocol::Status::BUSY);
+    return resultWith(protocol::Status::BUSY);
   }
-  Answer answer;
-  if (!admission_.mayRead(operation, &answer)) return answer;
-  if (isCompared(operation)) answer.epoch = view_.slots[operation.slot].epoch;
+  OperationResult result;
+  if (!admission_.mayRead(operation, &result)) return result;
+  if (isCompared(operation)) result.epoch = view_.slots[operation.slot].epoch;
   const bool isQuorum = (operation.flags & protocol::RequestFlag::LEVEL_MASK) == ReadLevel::QUORUM;
   const bool wantsVersion = isQuorum || (operation.flags & protocol::RequestFlag::WANT_META) != 0;
-  Index index(view_, number, store_.place());
-  if (operation.acksNeeded > 0 && !admission_.knowsKey(index, operation, &answer)) return answer;
+  Index index(view_, number, store_.workerIndex());
+  if (operation.acksNeeded > 0 && !admission_.knowsKey(index, operation, &result)) return result;
   const Entry entry = store_.findLiving(&index, operation);
   if (!entry.exists()) {
-    answer.status = protocol::Status::NOT_FOUND;
-    if (!wantsVersion) return answer;
-    answer.version = store_.versionOfGone(index, operation);
+    result.status = protocol::Status::NOT_FOUND;
+    if (!wantsVersion) return result;
+    result.version = store_.versionOfGone(index, operation);
     const bool isDegraded = (operation.flags & protocol::RequestFlag::LEVEL_MASK) == ReadLevel::DEGRADED;
-    const bool isLacking = (answer.hints & protocol::Hint::LACKING) != 0;
+    const bool isLacking = (result.hints & protocol::Hint::LACKING) != 0;
     // An absent key may have had any version that its slot has forgotten (docs/internals/replication.md, rule 14).
-    if (isDegraded && !isLacking && answer.version.epoch == 0)
-      answer.version = std::max(answer.version, view_.slots[operation.slot].floor());
+    if (isDegraded && !isLacking && result.version.epoch == 0)
+      result.version = std::max(result.version, view_.slots[operation.slot].floor());
     // The miss must win against another copy of a hidden item.
     const uint32_t staleBefore = Coverage(view_).staleBefore(operation.slot);
-    if (isDegraded && answer.version.epoch < staleBefore) answer.version = Version{staleBefore, 1, 0};
-    const ClearMark* mark = isDegraded ? store_.clears().find(operation.key, answer.version) : nullptr;
-    if (mark != nullptr) answer.version = mark->version();
-    return answer;
+    if (isDegraded && result.version.epoch < staleBefore) result.version = Version{staleBefore, 1, 0};
+    const ClearMark* mark = isDegraded ? store_.clears().find(operation.key, result.version) : nullptr;
+    if (mark != nullptr) result.version = mark->version();
+    return result;
   }
   const Record record(view_, entry.offset());
   store_.countUse(operation, record);
-  answer.encoding = record.encoding();
+  result.encoding = record.encoding();
   if (wantsVersion) {
-    answer.version = record.version();
-    answer.ttlMs = record.expiresAt() == 0 ? 0 : record.expiresAt() - store_.chunkMs();
+    result.version = record.version();
+    result.ttlMs = record.expiresAt() == 0 ? 0 : record.expiresAt() - store_.cachedNowMs();
   }
   if ((operation.flags & protocol::RequestFlag::NO_VALUE) != 0) {
-    if (wantsLease(operation)) leases_.lease(operation, entry, &answer);
-    describe(operation, record, out, &answer);
-    return answer;
+    if (wantsLease(operation)) leases_.lease(operation, entry, &result);
+    describe(operation, record, out, &result);
+    return result;
   }
-  answer.valueBytes = record.valueBytes();
-  if (!record.isBig()) memcpy(out, record.valueAt(), answer.valueBytes);
-  else record.copy(record.keyBytes(), answer.valueBytes, out);
-  return answer;
+  result.valueBytes = record.valueBytes();
+  if (!record.isBig()) memcpy(out, record.valueAt(), result.valueBytes);
+  else record.copy(record.keyBytes(), result.valueBytes, out);
+  return result;
 }
 
 }  // namespace henge

@@ -12,7 +12,7 @@ class Reads {
       : store_(store), view_(store.view()), admission_(admission), leases_(leases) {}
 
   // `out` has room for the largest value.
-  Answer get(const Operation& operation, char* out);
+  OperationResult get(const Operation& operation, char* out);
 
  private:
   Store& store_;

@@ -41,7 +41,7 @@ RegionNotes::RegionNotes(Worker& worker, Leader& leader, const uint64_t& nowNs)
     : worker_(worker),
       leader_(leader),
       nowNs_(nowNs),
-      random_(worker.clockMs() << 20 | uint64_t{worker.view().nodeNumber} << 4 | worker.store().place()) {}
+      random_(worker.clockMs() << 20 | uint64_t{worker.view().nodeNumber} << 4 | worker.store().workerIndex()) {}
 
 Note RegionNotes::write(uint16_t slot, std::string_view entries, const Asker& asker, bool mayMove) {
   Note note = put(slot, entries, WriteLevel::QUORUM, asker);
@@ -52,7 +52,7 @@ Note RegionNotes::write(uint16_t slot, std::string_view entries, const Asker& as
 }
 
 Note RegionNotes::put(uint16_t slot, std::string_view entries, uint8_t level, const Asker& asker) {
-  if (!leader_.hasRoomFor(asker.connection)) return {answerOf(Status::BUSY)};
+  if (!leader_.hasRoomFor(asker.connection)) return {resultWith(Status::BUSY)};
   if (isBacklogFull()) return putKey(slot, "G", true, level, asker);
   char unique[sizeof(uint64_t)];
   store(unique, splitmix(&random_));
@@ -75,8 +75,8 @@ Note RegionNotes::putKey(uint16_t slot, std::string_view body, bool isGap, uint8
   operation.ttlMs = NOTE_TTL_MS;
   worker_.prepare(&operation, 1);
   if (level != WriteLevel::ONE) leader_.countVotes(&operation);
-  const Answer answer = worker_.writeNote(operation, isGap);
-  if (answer.status != Status::OK) return {answer};
+  const OperationResult result = worker_.writeNote(operation, isGap);
+  if (result.status != Status::OK) return {result};
   if (operation.acksNeeded == 0 || worker_.written().linkCount == 0) {
     leader_.send(worker_.written());
     return {};
@@ -89,9 +89,9 @@ Note RegionNotes::putKey(uint16_t slot, std::string_view body, bool isGap, uint8
   return {{}, ticket};
 }
 
-void RegionNotes::hold(const Note& note, const Asker& asker, const Operation& operation, const Answer& answer,
+void RegionNotes::hold(const Note& note, const Asker& asker, const Operation& operation, const OperationResult& result,
                        std::string_view value) {
-  const Held held{asker, operation.opcode, operation.flags, answer, std::string(value)};
+  const Held held{asker, operation.opcode, operation.flags, result, std::string(value)};
   const auto found = held_.find(note.ticket);
   if (found == held_.end()) give(held);
   else found->second.push_back(held);
@@ -111,29 +111,31 @@ Asker RegionNotes::afterClear(const ClearScope& scope, const Asker& asker) {
   return standIn;
 }
 
-std::optional<Status> RegionNotes::noteClear(const ClearScope& scope, const Asker& asker, const Answer& answer) {
+std::optional<Status> RegionNotes::noteClear(const ClearScope& scope, const Asker& asker,
+                                             const OperationResult& result) {
   const bool isAll = scope.prefix.empty() && (scope.spares & Spares::DATABASES) == 0;
   std::string entry;
   SharedKeys::appendEntry(isAll ? protocol::NoteKind::CLEAR_ALL : protocol::NoteKind::CLEAR, scope.prefix, &entry);
   const Note note = writeAnywhere(entry, asker);
   if (!note.isWritten()) return Status::NOT_READY;
   if (note.ticket == 0) return Status::OK;
-  held_[note.ticket].push_back({asker, protocol::Opcode::CLEAR, 0, answer, {}});
+  held_[note.ticket].push_back({asker, protocol::Opcode::CLEAR, 0, result, {}});
   return std::nullopt;
 }
 
 // The votes of a note have come or are overdue, or a request that a stand-in made has ended.
-void RegionNotes::answer(const Asker& asker, const Operation& operation, const Answer& answer, std::string_view value) {
+void RegionNotes::respond(const Asker& asker, const Operation& operation, const OperationResult& result,
+                          std::string_view value) {
   if (const auto note = held_.extract(asker.ticket)) {
     for (const Held& held : note.mapped()) give(held);
     return;
   }
   const auto found = standIns_.extract(asker.ticket);
   const StandIn& standIn = found.mapped();
-  if (!standIn.isClear || answer.status != Status::OK)
-    return hold({{}, standIn.note}, standIn.asker, operation, answer, value);
-  const std::optional<Status> status = noteClear({standIn.prefix, standIn.spares}, standIn.asker, answer);
-  if (status) hold({}, standIn.asker, operation, *status == Status::OK ? answer : answerOf(*status));
+  if (!standIn.isClear || result.status != Status::OK)
+    return hold({{}, standIn.note}, standIn.asker, operation, result, value);
+  const std::optional<Status> status = noteClear({standIn.prefix, standIn.spares}, standIn.asker, result);
+  if (status) hold({}, standIn.asker, operation, *status == Status::OK ? result : resultWith(*status));
 }
 
 void RegionNotes::give(const Held& held) {
@@ -141,12 +143,12 @@ void RegionNotes::give(const Held& held) {
   Operation operation;
   operation.opcode = held.opcode;
   operation.flags = held.flags;
-  held.asker.askers->answer(held.asker, operation, held.answer, held.value);
+  held.asker.askers->respond(held.asker, operation, held.result, held.value);
 }
 
 Note RegionNotes::writeAnywhere(std::string_view entries, const Asker& asker) {
   const std::optional<uint16_t> slot = nextSlot(false);
-  return slot ? write(*slot, entries, asker, true) : Note{answerOf(Status::NOT_READY)};
+  return slot ? write(*slot, entries, asker, true) : Note{resultWith(Status::NOT_READY)};
 }
 
 // A slot that this node leads and that takes writes. Read without locks: the write checks it again.
@@ -159,7 +161,7 @@ std::optional<uint16_t> RegionNotes::nextSlot(bool needsQuorum) {
     // An odd step visits every slot. Neighbours often have the same replicas.
     const uint16_t slot = view.localSlot(static_cast<uint16_t>(lastSlot_ += 1'021));
     if (!worker_.store().leads(slot) || (view.slots[slot].flags & SHUT) != 0) continue;
-    uint8_t voters[ROW_MAX - 1];
+    uint8_t voters[REPLICAS_MAX - 1];
     if (!needsQuorum || links.votersUp(slot, voters) >= links.acksFor(WriteLevel::QUORUM, slot)) return slot;
     tried++;
   }
@@ -175,7 +177,7 @@ bool RegionNotes::leadsAnySlot() const {
 
 void RegionNotes::noteLoss(uint16_t slot) {
   if (!worker_.shared().isLinked() || slot >= worker_.view().slotCount()) return;
-  worker_.beginChunk();
+  worker_.beginTimeSlice();
   owesLoss_ = !putKey(slot, "L", true, WriteLevel::ONE, {}).isWritten();
 }
 

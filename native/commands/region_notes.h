@@ -28,8 +28,8 @@ namespace henge {
 
 // A note that has been written, or why not.
 struct Note {
-  Answer refusal;       // OK: it was written
-  uint64_t ticket = 0;  // 0: no answer has to wait for it
+  OperationResult refusal;  // OK: it was written
+  uint64_t ticket = 0;      // 0: no answer has to wait for it
 
   bool isWritten() const { return refusal.status == protocol::Status::OK; }
 };
@@ -44,7 +44,7 @@ class RegionNotes final : public Askers {
   // Writes a note in this slot, for a request of `asker`. `mayMove`: another slot will do if its replicas are missing.
   Note write(uint16_t slot, std::string_view entries, const Asker& asker, bool mayMove);
   // Gives the asker this answer when the note has its votes.
-  void hold(const Note& note, const Asker& asker, const Operation& operation, const Answer& answer,
+  void hold(const Note& note, const Asker& asker, const Operation& operation, const OperationResult& result,
             std::string_view value = {});
   // Stands in for the asker of a write that waits for votes itself, and passes its answer on after the note's votes.
   Asker after(const Note& note, const Asker& asker);
@@ -53,8 +53,8 @@ class RegionNotes final : public Askers {
   Asker afterClear(const ClearScope& scope, const Asker& asker);
   // Ends the use of such an asker, which gets no answer.
   void forget(const Asker& standIn) { standIns_.erase(standIn.ticket); }
-  // Notes a clear that has succeeded. No result: the asker gets `answer` later.
-  std::optional<protocol::Status> noteClear(const ClearScope& scope, const Asker& asker, const Answer& answer);
+  // Notes a clear that has succeeded. No result: the asker gets `result` later.
+  std::optional<protocol::Status> noteClear(const ClearScope& scope, const Asker& asker, const OperationResult& result);
   bool leadsAnySlot() const;
 
   // This node has begun to lead the slot, and may lack acknowledged writes.
@@ -66,7 +66,7 @@ class RegionNotes final : public Askers {
     Asker asker;
     protocol::Opcode opcode;
     uint8_t flags;
-    Answer answer;
+    OperationResult result;
     std::string value;
   };
   struct StandIn {
@@ -82,7 +82,8 @@ class RegionNotes final : public Askers {
     uint64_t bytes;
   };
 
-  void answer(const Asker& asker, const Operation& operation, const Answer& answer, std::string_view value) override;
+  void respond(const Asker& asker, const Operation& operation, const OperationResult& result,
+               std::string_view value) override;
   void give(const Held& held);
   Note put(uint16_t slot, std::string_view entries, uint8_t level, const Asker& asker);
   Note putKey(uint16_t slot, std::string_view body, bool isGap, uint8_t level, const Asker& asker);

@@ -7,7 +7,7 @@ namespace henge {
 void Routes::follow() {
   if (epoch_ == epoch()) return;
   epoch_ = epoch();
-  turned_.clear();
+  rerouted_.clear();
   nodes_.clear();
 }
 
@@ -15,20 +15,22 @@ uint16_t Routes::leaderOf(uint16_t slot) {
   const Slot& word = view_.slots[slot];
   if (isLed(static_cast<SlotState>(word.state)) && (word.flags & SlotFlag::GIVEN) == 0) return self();
   follow();
-  if (!turned_.empty() && turned_[slot] != 0) return turned_[slot];
-  const Row& row = view_.row(slot);
-  return row.length == 0 || roleOf(row.entries[0].role) == RowRole::AWAY ? 0 : view_.nodeOf(row.entries[0]);
+  if (!rerouted_.empty() && rerouted_[slot] != 0) return rerouted_[slot];
+  const ReplicaSet& replicaSet = view_.replicaSet(slot);
+  return replicaSet.length == 0 || roleOf(replicaSet.replicas[0].role) == ReplicaRole::AWAY
+             ? 0
+             : view_.nodeOf(replicaSet.replicas[0]);
 }
 
-void Routes::turn(uint16_t slot, uint16_t node) {
+void Routes::reroute(uint16_t slot, uint16_t node) {
   follow();
-  const Row row = view_.rowCopy(slot);
-  for (uint32_t i = 0; i < row.length; i++) {
-    const RowEntry& entry = row.entries[i];
-    const bool isCandidate = (entry.role & (RowMark::FORMER | RowMark::GOAL)) != 0;
-    if (!isCandidate || roleOf(entry.role) == RowRole::AWAY || view_.nodeOf(entry) == node) continue;
-    turned_.resize(slotCount());
-    turned_[slot] = view_.nodeOf(entry);
+  const ReplicaSet replicaSet = view_.replicaSetCopy(slot);
+  for (uint32_t i = 0; i < replicaSet.length; i++) {
+    const Replica& replica = replicaSet.replicas[i];
+    const bool isCandidate = (replica.role & (ReplicaMark::FORMER | ReplicaMark::GOAL)) != 0;
+    if (!isCandidate || roleOf(replica.role) == ReplicaRole::AWAY || view_.nodeOf(replica) == node) continue;
+    rerouted_.resize(slotCount());
+    rerouted_[slot] = view_.nodeOf(replica);
   }
 }
 
@@ -43,11 +45,11 @@ bool Routes::isPresent(uint16_t node) {
 }
 
 bool Routes::isFailingOver(uint16_t slot) const {
-  const Row row = view_.rowCopy(slot);
+  const ReplicaSet replicaSet = view_.replicaSetCopy(slot);
   bool isAnyAway = false;
-  for (uint32_t i = 0; i < row.length; i++) {
-    if (roleOf(row.entries[i].role) != RowRole::AWAY) continue;
-    if (!hasFailed(view_.nodeOf(row.entries[i]))) return false;
+  for (uint32_t i = 0; i < replicaSet.length; i++) {
+    if (roleOf(replicaSet.replicas[i].role) != ReplicaRole::AWAY) continue;
+    if (!hasFailed(view_.nodeOf(replicaSet.replicas[i]))) return false;
     isAnyAway = true;
   }
   return isAnyAway;
@@ -64,11 +66,11 @@ void Routes::survey() {
   nodes_.push_back(self());
   isChanging_ = false;
   for (uint32_t slot = 0; slot < slotCount(); slot++) {
-    const Row row = view_.rowCopy(slot);
-    for (uint32_t i = 0; i < row.length; i++) {
-      const RowEntry& entry = row.entries[i];
-      const uint16_t node = roleOf(entry.role) == RowRole::AWAY ? uint16_t{0} : view_.nodeOf(entry);
-      isChanging_ = isChanging_ || entry.role != static_cast<uint8_t>(RowRole::MEMBER);
+    const ReplicaSet replicaSet = view_.replicaSetCopy(slot);
+    for (uint32_t i = 0; i < replicaSet.length; i++) {
+      const Replica& replica = replicaSet.replicas[i];
+      const uint16_t node = roleOf(replica.role) == ReplicaRole::AWAY ? uint16_t{0} : view_.nodeOf(replica);
+      isChanging_ = isChanging_ || replica.role != static_cast<uint8_t>(ReplicaRole::MEMBER);
       if (node != 0 && std::find(nodes_.begin(), nodes_.end(), node) == nodes_.end()) nodes_.push_back(node);
     }
   }

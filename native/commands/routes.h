@@ -26,7 +26,7 @@ class Routes {
   // 0: no node does.
   uint16_t leaderOf(uint16_t slot);
   // The node has answered MOVED for this slot.
-  void turn(uint16_t slot, uint16_t node);
+  void reroute(uint16_t slot, uint16_t node);
   // This node, and all others that have a copy of a slot or are to get one, and are not away.
   const std::vector<uint16_t>& nodes();
   bool isPresent(uint16_t node);
@@ -48,8 +48,8 @@ class Routes {
   const View& view_;
   uint32_t epoch_ = 0;
   uint32_t failoverMs_ = FAILOVER_MS_MIN;
-  std::vector<uint16_t> turned_;  // by slot: the node to ask in this epoch, or 0; empty: all are 0
-  std::vector<uint16_t> nodes_;   // empty: not looked for in this epoch
+  std::vector<uint16_t> rerouted_;  // by slot: the node to ask in this epoch, or 0; empty: all are 0
+  std::vector<uint16_t> nodes_;     // empty: not looked for in this epoch
   bool isChanging_ = false;
   std::bitset<UINT16_MAX + 1> failed_;
 };

@@ -57,7 +57,7 @@ bool SharedKeys::limit(std::string_view list) {
     if (item.size() < sizeof(uint32_t)) return false;
     // The store's clock goes back a little whenever it is slowed down, so a limit that has passed has no time.
     const uint32_t leftMs = load<uint32_t>(item.data());
-    Limit limit{item.substr(sizeof(uint32_t)), leftMs == 0 ? 0 : store_.chunkMs() + leftMs, false};
+    Limit limit{item.substr(sizeof(uint32_t)), leftMs == 0 ? 0 : store_.cachedNowMs() + leftMs, false};
     const auto wasTold = [&](const Limit& before) { return before.isTold && before.prefix == limit.prefix; };
     limit.isTold = leftMs == 0 && std::any_of(limits_.begin(), limits_.end(), wasTold);
     firstHiddenAtMs = std::min(firstHiddenAtMs, limit.hiddenAtMs);
@@ -120,7 +120,7 @@ void SharedKeys::appendEntry(uint8_t kind, std::string_view key, std::string* en
 
 bool SharedKeys::isHidden(std::string_view key, uint8_t encoding, std::string_view value) const {
   key = withoutDatabase(key);
-  const uint64_t nowMs = store_.chunkMs();
+  const uint64_t nowMs = store_.cachedNowMs();
   const auto covers = [&](const Limit& one) { return nowMs >= one.hiddenAtMs && beginsWith(key, one.prefix); };
   return std::any_of(limits_.begin(), limits_.end(), covers) && !reserved::isReserved(key) &&
          !isDeclaredLocal(key) && !undeclared::mayBeLocal(key, encoding, value);
@@ -128,7 +128,7 @@ bool SharedKeys::isHidden(std::string_view key, uint8_t encoding, std::string_vi
 
 void SharedKeys::tick() {
   for (Limit& limit : limits_) {
-    if (limit.isTold || store_.chunkMs() < limit.hiddenAtMs) continue;
+    if (limit.isTold || store_.cachedNowMs() < limit.hiddenAtMs) continue;
     limit.isTold = true;
     if (store_.events().areWatched()) store_.events().note(EVENT_CLEARED, limit.prefix);
   }

@@ -40,7 +40,7 @@ class SharedKeys final : public LocalKeys {
 
   // HOT: one comparison for a read while no region lags. `value` is empty if it was not read.
   bool hides(std::string_view key, uint8_t encoding = 0, std::string_view value = {}) const {
-    return __builtin_expect(store_.chunkMs() >= firstHiddenAtMs_, 0) && isHidden(key, encoding, value);
+    return __builtin_expect(store_.cachedNowMs() >= firstHiddenAtMs_, 0) && isHidden(key, encoding, value);
   }
   bool mayBeLocal(std::string_view key) const override;
   // Tells watchers of prefixes that have become misses, so that near caches drop their keys.

@@ -106,7 +106,7 @@ bool Survey::step() {
 }
 
 void Survey::visitBuckets(uint32_t slots, int64_t* leftNs) {
-  const Index index(view_, segment_, store_.place());
+  const Index index(view_, segment_, store_.workerIndex());
   const uint32_t lastSlot = view_.geometry.slotsPerSegment - 1;
   std::pair<uint32_t, uint16_t> found[BUCKETS_PER_LOCK * ENTRIES];
   size_t count = 0;
@@ -127,7 +127,7 @@ void Survey::visitBuckets(uint32_t slots, int64_t* leftNs) {
     if (record.kind() != RecordKind::ITEM) continue;
     if ((slots >> (slot & lastSlot) & 1) != 0) {
       visit(record, slot, leftNs);
-    } else if (record.isExpired(store_.chunkMs())) {
+    } else if (record.isExpired(store_.cachedNowMs())) {
       // No read meets a replica's expired item, and a new leader may be about to ask what became of it.
       *leftNs -= KEY_NS;
       store_.side().noteRemoval(record.place().hash, {Cause::EXPIRED, record.expiresAt(), 0});
@@ -147,7 +147,7 @@ void Survey::visit(const Record& record, uint16_t slot, int64_t* leftNs) {
   // The key of a spread chunk does not begin like its owner's.
   const bool mayBeChunk = record.encoding() == protocol::Encoding::BYTES && record.valueBytes() > 1'024;
   if (!filter_.isAll() && !mayBeChunk && filter_.find(keyOf(record)) < 0) {
-    if (!record.isExpired(store_.chunkMs())) memoryBytes_ += memoryOf(record) * stride_;
+    if (!record.isExpired(store_.cachedNowMs())) memoryBytes_ += memoryOf(record) * stride_;
     return;
   }
   const uint64_t bytes = uint64_t{record.keyBytes()} + record.valueBytes();
@@ -210,7 +210,7 @@ void Survey::noteIfLarge(const Record& record, uint16_t slot) {
   const std::string_view key = keyOf(record);
   if (filter_.find(key) < 0 || reserved::isReserved(key) || store_.isGone(record) || store_.isHidden(record, slot))
     return;
-  const uint64_t ttlMs = record.expiresAt() == 0 ? 0 : record.expiresAt() - store_.chunkMs();
+  const uint64_t ttlMs = record.expiresAt() == 0 ? 0 : record.expiresAt() - store_.cachedNowMs();
   largest_.push_back({bytes, std::string(key.substr(0, 200)), record.keyBytes(), ttlMs, chunkedBytes != 0});
   std::push_heap(largest_.begin(), largest_.end(), isLarger);
   if (largest_.size() <= largestMax_) return;

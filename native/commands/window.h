@@ -12,17 +12,17 @@ class Window {
   // Bytes of requests under way, or of answers not sent on, above which a client's further requests wait.
   static constexpr size_t BYTES_MAX = 1024 * 1024;
 
-  size_t requestsMax() const { return std::clamp<size_t>(ANSWERS_BYTES / (answerBytes_ + 1), 4, 1024); }
+  size_t requestsMax() const { return std::clamp<size_t>(RESPONSES_BYTES / (responseBytes_ + 1), 4, 1024); }
   // How many of them may travel together, and get one answer.
-  size_t sharersMax() const { return std::clamp<size_t>(SHARED_ANSWER_BYTES / (answerBytes_ + 1), 1, 32); }
-  void noteAnswer(size_t bytes) { answerBytes_ = std::max(bytes, answerBytes_ - answerBytes_ / 16); }
+  size_t sharersMax() const { return std::clamp<size_t>(SHARED_RESPONSE_BYTES / (responseBytes_ + 1), 1, 32); }
+  void noteResponse(size_t bytes) { responseBytes_ = std::max(bytes, responseBytes_ - responseBytes_ / 16); }
 
  private:
-  static constexpr size_t ANSWERS_BYTES = 8 * 1024 * 1024;
+  static constexpr size_t RESPONSES_BYTES = 8 * 1024 * 1024;
   // Other clients' answers wait behind a shared one, so it should be small.
-  static constexpr size_t SHARED_ANSWER_BYTES = 64 * 1024;
+  static constexpr size_t SHARED_RESPONSE_BYTES = 64 * 1024;
 
-  size_t answerBytes_ = 64 * 1024;  // the largest of the recent answers
+  size_t responseBytes_ = 64 * 1024;  // the largest of the recent answers
 };
 
 }  // namespace henge

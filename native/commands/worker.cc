@@ -6,26 +6,26 @@ namespace {
 
 // The answer for a key whose region lags: a miss without a fill lease. A token would promise that the key is unchanged,
 // and callers would share a load that began before an invalidation which has not arrived.
-Answer hidden(const Operation& operation, Answer answer) {
-  answer.status = protocol::Status::NOT_FOUND;
-  answer.encoding = 0;
-  answer.valueBytes = 0;
-  answer.ttlMs = wantsLease(operation) ? NO_LEASE_MS : 0;
-  return answer;
+OperationResult hidden(const Operation& operation, OperationResult result) {
+  result.status = protocol::Status::NOT_FOUND;
+  result.encoding = 0;
+  result.valueBytes = 0;
+  result.ttlMs = wantsLease(operation) ? NO_LEASE_MS : 0;
+  return result;
 }
 
 }  // namespace
 
 std::unique_ptr<Worker> Worker::open(Memory& memory, Failure* failure) {
-  const int place = memory.takePlace();
-  if (place < 0) {
+  const int workerIndex = memory.claimWorkerIndex();
+  if (workerIndex < 0) {
     *failure = Failure{"WORKERS_EXHAUSTED", "All 16 places for workers are taken."};
     return nullptr;
   }
-  return std::unique_ptr<Worker>(new Worker(memory, static_cast<uint32_t>(place)));
+  return std::unique_ptr<Worker>(new Worker(memory, static_cast<uint32_t>(workerIndex)));
 }
 
-Answer Worker::execute(const Operation& operation, char* out) {
+OperationResult Worker::execute(const Operation& operation, char* out) {
   writes_.forgetWritten();
   using protocol::KeyOpcode;
   switch (static_cast<KeyOpcode>(operation.opcode)) {
@@ -44,28 +44,28 @@ Answer Worker::execute(const Operation& operation, char* out) {
     case KeyOpcode::APPEND:
       return writes_.append(operation);
   }
-  return answerOf(protocol::Status::REFUSED);
+  return resultWith(protocol::Status::REFUSED);
 }
 
-Answer Worker::read(const Operation& operation, char* out) {
+OperationResult Worker::read(const Operation& operation, char* out) {
   using protocol::Status;
   if (isReport(operation) && !ReadCounter::isOfSharers(operation)) {
     readCounter_.countReport(operation);
     return {};
   }
-  Answer answer = reads_.get(operation, out);
-  if (answer.status == Status::OK && shared_.hides(operation.key, answer.encoding, {out, answer.valueBytes})) {
+  OperationResult result = reads_.get(operation, out);
+  if (result.status == Status::OK && shared_.hides(operation.key, result.encoding, {out, result.valueBytes})) {
     if (purposeOf(operation) != protocol::Purpose::OWN) readCounter_.countMiss(operation, Cause::INVALIDATED);
-    return hidden(operation, answer);
+    return hidden(operation, result);
   }
-  if (answer.status == Status::NOT_FOUND && wantsLease(operation)) {
-    answer = shared_.hides(operation.key) ? hidden(operation, answer) : writes_.leaseMissing(operation, answer);
+  if (result.status == Status::NOT_FOUND && wantsLease(operation)) {
+    result = shared_.hides(operation.key) ? hidden(operation, result) : writes_.leaseMissing(operation, result);
     // EXISTS: the key was written between the two locks.
-    if (answer.status == Status::EXISTS) return execute(operation, out);
+    if (result.status == Status::EXISTS) return execute(operation, out);
   }
-  if (answer.status == Status::OK || answer.status == Status::NOT_FOUND) readCounter_.count(operation, answer, out);
-  if (isReport(operation)) answer = {};
-  return answer;
+  if (result.status == Status::OK || result.status == Status::NOT_FOUND) readCounter_.count(operation, result, out);
+  if (isReport(operation)) result = {};
+  return result;
 }
 
 void Worker::tick() {

@@ -21,8 +21,8 @@ class Worker {
   static std::unique_ptr<Worker> open(Memory& memory, Failure* failure);
 
   // Runs one prepared operation. `out` has room for the largest value, and receives that of a GET.
-  Answer execute(const Operation& operation, char* out);
-  Answer writeNote(const Operation& operation, bool isGap) { return writes_.note(operation, isGap); }
+  OperationResult execute(const Operation& operation, char* out);
+  OperationResult writeNote(const Operation& operation, bool isGap) { return writes_.note(operation, isGap); }
   // The last execute()'s write, to be sent on its links. No links: there is nothing to send.
   const Written& written() const { return writes_.written(); }
   // Background work of about a millisecond.
@@ -42,15 +42,15 @@ class Worker {
   SharedKeys& shared() { return shared_; }
 
   // Shorthands for the store's.
-  void beginChunk() { store_.beginChunk(); }
+  void beginTimeSlice() { store_.beginTimeSlice(); }
   void prepare(Operation* operations, size_t count) { store_.prepare(operations, count); }
   uint64_t clockMs() { return nowMs(view()); }
   Counters& counters() { return store_.counters(); }
   View& view() { return store_.view(); }
 
  private:
-  Worker(Memory& memory, uint32_t place) : store_(memory, place) {}
-  Answer read(const Operation& operation, char* out);
+  Worker(Memory& memory, uint32_t workerIndex) : store_(memory, workerIndex) {}
+  OperationResult read(const Operation& operation, char* out);
 
   Store store_;
   Copies copies_{store_.view(), store_.locker()};

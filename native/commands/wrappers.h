@@ -19,13 +19,13 @@ inline bool hasTagsOrChunks(uint8_t encoding) {
 uint32_t wrapperBytesOf(const Record& record);
 
 // Adds to the answer what the operation wants to know of the item that it met. `out` has room for a value.
-inline void describe(const Operation& operation, const Record& record, char* out, Answer* answer) {
+inline void describe(const Operation& operation, const Record& record, char* out, OperationResult* result) {
   if (operation.detail == Detail::NONE) return;
-  answer->hints |= protocol::Hint::DESCRIBED;
-  answer->encoding = record.encoding();
-  if (operation.detail != Detail::WRAPPER || !hasWrapper(answer->encoding)) return;
-  answer->valueBytes = wrapperBytesOf(record);
-  record.copy(record.keyBytes(), answer->valueBytes, out);
+  result->hints |= protocol::Hint::DESCRIBED;
+  result->encoding = record.encoding();
+  if (operation.detail != Detail::WRAPPER || !hasWrapper(result->encoding)) return;
+  result->valueBytes = wrapperBytesOf(record);
+  record.copy(record.keyBytes(), result->valueBytes, out);
 }
 
 }  // namespace henge

@@ -15,7 +15,7 @@ constexpr uint32_t RENEWAL_GROWTH_BYTES_MAX = 256;
 
 bool asksProtection(const Operation& operation) { return (operation.flags & protocol::RequestFlag::PROTECT) != 0; }
 
-bool wasStored(const Answer& answer) { return answer.status == protocol::Status::OK && !answer.isUncached; }
+bool wasStored(const OperationResult& result) { return result.status == protocol::Status::OK && !result.isUncached; }
 
 // The draft gets the record's expiry and protection; without a record, those that the request asks for.
 void keepOrSetExpiry(const Operation& operation, const Record* record, uint64_t nowMs, Draft* draft) {
@@ -81,7 +81,7 @@ void Writes::fillItem(Draft* draft, std::string_view key, std::string_view value
 void noteWrite(Store& store, ReplicaLinks& links, const Operation& operation, const Draft& draft, const Version& base,
                Written* written) {
   assertMayWrite(store.view().slots[operation.slot], draft.version, base);
-  links.noteWrite(operation.slot, writtenAtMs(draft.version, store.chunkMs()), written);
+  links.noteWrite(operation.slot, writtenAtMs(draft.version, store.cachedNowMs()), written);
   store.noteUsage(operation, draft);
   namespace Kind = protocol::ItemKind;
   const bool isTombstone = draft.kind == RecordKind::TOMBSTONE;
@@ -105,58 +105,58 @@ void noteWrite(Store& store, ReplicaLinks& links, const Operation& operation, co
 }
 
 template <typename Decide>
-Answer Writes::write(const Operation& operation, uint32_t bytesGuess, bool sharesFragments, Decide decide) {
+OperationResult Writes::write(const Operation& operation, uint32_t bytesGuess, bool sharesFragments, Decide decide) {
   const uint32_t number = view_.segmentOf(operation.slot);
   Segment* segment = &view_.segments[number];
   const KeyPlace place{operation.hash, operation.slot};
   for (uint32_t tries = 0; tries < ROOM_TRIES_MAX; tries++) {
     if (!writer_.makeRoom(bytesGuess)) break;
-    Answer answer;
+    OperationResult result;
     Draft draft;
     {
       const Guard guard(store_.locker(), segment);
       if (!guard.holds()) {
         store_.counters().busy++;
-        return answerOf(protocol::Status::BUSY);
+        return resultWith(protocol::Status::BUSY);
       }
-      if (!admission_.mayWrite(operation, &answer)) return answer;
-      Index index(view_, number, store_.place());
+      if (!admission_.mayWrite(operation, &result)) return result;
+      Index index(view_, number, store_.workerIndex());
       const bool isBlind = !dependsOnItem(operation);
-      const Verdict verdict = isBlind ? Verdict() : admission_.judgeDependent(index, operation, &answer);
-      if (verdict.kind == Verdict::Kind::REFUSED) return answer;
+      const Verdict verdict = isBlind ? Verdict() : admission_.judgeDependent(index, operation, &result);
+      if (verdict.kind == Verdict::Kind::REFUSED) return result;
       Entry entry = store_.findLiving(&index, operation);
       const Record record = entry.exists() ? Record(view_, entry.offset()) : Record();
       if (entry.exists() && needsItem(operation)) store_.countUse(operation, record);
-      if (!decide(entry.exists() ? &record : nullptr, &draft, &answer)) {
-        answer.needsCheck = operation.acksNeeded > 0 && !isBlind && answer.status != protocol::Status::OUT_OF_MEMORY;
-        if (answer.needsCheck) answer.version = store_.lastVersion(index, entry, operation);
-        return answer;
+      if (!decide(entry.exists() ? &record : nullptr, &draft, &result)) {
+        result.needsCheck = operation.acksNeeded > 0 && !isBlind && result.status != protocol::Status::OUT_OF_MEMORY;
+        if (result.needsCheck) result.version = store_.lastVersion(index, entry, operation);
+        return result;
       }
       if (operation.isProbe && !isFill(operation, entry.exists())) return stopProbe(operation);
       if (!entry.exists()) entry = store_.findRemains(index, operation);
       draft.isProtected = draft.isProtected && draft.expiresAt != 0;
       if (draft.isProtected && !admitProtected(operation, entry, &draft))
-        return answerOf(protocol::Status::PROTECTED_FULL);
+        return resultWith(protocol::Status::PROTECTED_FULL);
       const Version before = store_.stampDraft(entry, place, &draft);
       draft.version = verdict.versionFor(draft.version);
-      answer.version = draft.version;
-      answer.ttlMs = draft.expiresAt == 0 ? 0 : draft.expiresAt - store_.chunkMs();
-      answer.isUncached = verdict.kind == Verdict::Kind::UNCACHED;
-      if (answer.isUncached) return answer;
+      result.version = draft.version;
+      result.ttlMs = draft.expiresAt == 0 ? 0 : draft.expiresAt - store_.cachedNowMs();
+      result.isUncached = verdict.kind == Verdict::Kind::UNCACHED;
+      if (result.isUncached) return result;
       if (Log* log = writer_.logFor(draft); log != nullptr) {
         noteWrite(store_, links_, operation, draft, before, &written_);
         writer_.store(log, &index, entry, place, draft, sharesFragments);
-        return answer;
+        return result;
       }
       bytesGuess = Record::sizeOf(view_, draft);
     }
   }
   store_.counters().outOfMemory++;
-  return answerOf(protocol::Status::OUT_OF_MEMORY);
+  return resultWith(protocol::Status::OUT_OF_MEMORY);
 }
 
 // The operation runs again, and is counted then.
-Answer Writes::stopProbe(const Operation& operation) {
+OperationResult Writes::stopProbe(const Operation& operation) {
   using protocol::KeyOpcode;
   Counters& counters = store_.counters();
   switch (static_cast<KeyOpcode>(operation.opcode)) {
@@ -178,9 +178,9 @@ Answer Writes::stopProbe(const Operation& operation) {
     case KeyOpcode::UNLOCK:
       break;  // they never cross, so they are not probed
   }
-  Answer answer = answerOf(protocol::Status::BUSY);
-  answer.wouldChange = true;
-  return answer;
+  OperationResult result = resultWith(protocol::Status::BUSY);
+  result.wouldChange = true;
+  return result;
 }
 
 // The length of a lock's queue, or UINT32_MAX if that is in another slot. The caller has locked the segment, so a
@@ -188,11 +188,11 @@ Answer Writes::stopProbe(const Operation& operation) {
 uint32_t Writes::queueBytesOf(const Operation& lock) {
   queueKey_.assign(lock.key).append(reserved::LOCK_QUEUE);
   if (view_.localSlot(slotOf(queueKey_)) != lock.slot) return UINT32_MAX;
-  const Index index(view_, view_.segmentOf(lock.slot), store_.place());
+  const Index index(view_, view_.segmentOf(lock.slot), store_.workerIndex());
   const Entry entry = index.find(view_.hash(queueKey_), lock.slot, queueKey_);
   if (!entry.exists()) return 0;
   const Record queue(view_, entry.offset());
-  return queue.isExpired(store_.chunkMs()) ? 0 : queue.valueBytes();
+  return queue.isExpired(store_.cachedNowMs()) ? 0 : queue.valueBytes();
 }
 
 // False: the write is refused. A renewal never is: if even the room for held locks is used up, it is only kept as a
@@ -200,7 +200,7 @@ uint32_t Writes::queueBytesOf(const Operation& lock) {
 bool Writes::admitProtected(const Operation& operation, const Entry& entry, Draft* draft) const {
   const uint64_t growth = Retention(view_).growthOf(entry, *draft);
   if (growth == 0) return true;
-  const Protection protection(view_, store_.place());
+  const Protection protection(view_, store_.workerIndex());
   // A slot has two gap notes at most.
   if (writing_ == Writing::GAP) return protection.admitsGranted(growth, operation.key);
   if (protection.admitsWrite(growth, operation.key)) return true;
@@ -213,73 +213,74 @@ bool Writes::admitProtected(const Operation& operation, const Entry& entry, Draf
   return false;
 }
 
-Answer Writes::note(Operation operation, bool isGap) {
+OperationResult Writes::note(Operation operation, bool isGap) {
   forgetWritten();
   operation.flags |= protocol::RequestFlag::PROTECT;
   operation.value = "";
   writing_ = isGap ? Writing::GAP : Writing::NOTE;
-  const Answer answer = put(operation, nullptr);
+  const OperationResult result = put(operation, nullptr);
   writing_ = Writing::ITEM;
-  return answer;
+  return result;
 }
 
-Answer Writes::set(const Operation& operation, char* out) {
+OperationResult Writes::set(const Operation& operation, char* out) {
   store_.counters().sets++;
   return put(operation, out);
 }
 
-Answer Writes::put(const Operation& operation, char* out) {
+OperationResult Writes::put(const Operation& operation, char* out) {
   const uint32_t valueBytesMax = operation.isShortcut ? view_.redisValueBytesMax() : view_.valueBytesUsual;
-  if (operation.value.size() > valueBytesMax) return answerOf(protocol::Status::TOO_LARGE);
+  if (operation.value.size() > valueBytesMax) return resultWith(protocol::Status::TOO_LARGE);
   const KeyPlace place{operation.hash, operation.slot};
   Chain chain;
   if (!writer_.stage(place, operation.key, operation.value, true, &chain)) {
     writer_.endStaging(chain, false);
     store_.counters().outOfMemory++;
-    return answerOf(protocol::Status::OUT_OF_MEMORY);
+    return resultWith(protocol::Status::OUT_OF_MEMORY);
   }
   const uint8_t flags = operation.flags;
   const uint32_t bytes = chain.inlineBytes + HEAD_BYTES_MAX;
-  const Answer answer = write(operation, bytes, false, [&](const Record* record, Draft* draft, Answer* met) {
-    if (record != nullptr && refusesSet(operation, *record)) {
-      describe(operation, *record, out, met);
-      met->status = protocol::Status::EXISTS;
-      met->version = record->version();
-      return false;
-    }
-    if (operation.opcode == protocol::Opcode::LOCK && queueBytesOf(operation) > 0) {
-      met->status = protocol::Status::QUEUED;
-      return false;
-    }
-    if ((flags & protocol::RequestFlag::IF_VERSION) != 0) {
-      met->status = record == nullptr ? protocol::Status::NOT_FOUND : protocol::Status::VERSION_MISMATCH;
-      if (record != nullptr) met->version = record->version();
-      const bool isMet = record == nullptr ? leases_.isToken(operation) : met->version == operation.ifVersion;
-      if (!isMet) return false;
-      met->status = protocol::Status::OK;
-    } else if (record != nullptr) {
-      describe(operation, *record, out, met);
-    }
-    fillItem(draft, operation.key, operation.value, chain);
-    draft->encoding = operation.encoding;
-    const bool keepsTtl = (flags & protocol::RequestFlag::KEEP_TTL) != 0;
-    keepOrSetExpiry(operation, keepsTtl ? record : nullptr, store_.chunkMs(), draft);
-    if (!asksProtection(operation)) return true;
-    draft->isProtected = true;
-    if (draft->expiresAt == 0) draft->expiresAt = store_.chunkMs() + operation.ttlMs;
-    return true;
-  });
-  writer_.endStaging(chain, wasStored(answer));
+  const OperationResult result =
+      write(operation, bytes, false, [&](const Record* record, Draft* draft, OperationResult* met) {
+        if (record != nullptr && refusesSet(operation, *record)) {
+          describe(operation, *record, out, met);
+          met->status = protocol::Status::EXISTS;
+          met->version = record->version();
+          return false;
+        }
+        if (operation.opcode == protocol::Opcode::LOCK && queueBytesOf(operation) > 0) {
+          met->status = protocol::Status::QUEUED;
+          return false;
+        }
+        if ((flags & protocol::RequestFlag::IF_VERSION) != 0) {
+          met->status = record == nullptr ? protocol::Status::NOT_FOUND : protocol::Status::VERSION_MISMATCH;
+          if (record != nullptr) met->version = record->version();
+          const bool isMet = record == nullptr ? leases_.isToken(operation) : met->version == operation.ifVersion;
+          if (!isMet) return false;
+          met->status = protocol::Status::OK;
+        } else if (record != nullptr) {
+          describe(operation, *record, out, met);
+        }
+        fillItem(draft, operation.key, operation.value, chain);
+        draft->encoding = operation.encoding;
+        const bool keepsTtl = (flags & protocol::RequestFlag::KEEP_TTL) != 0;
+        keepOrSetExpiry(operation, keepsTtl ? record : nullptr, store_.cachedNowMs(), draft);
+        if (!asksProtection(operation)) return true;
+        draft->isProtected = true;
+        if (draft->expiresAt == 0) draft->expiresAt = store_.cachedNowMs() + operation.ttlMs;
+        return true;
+      });
+  writer_.endStaging(chain, wasStored(result));
   writer_.pace();
-  return answer;
+  return result;
 }
 
-Answer Writes::remove(const Operation& operation, char* out) {
+OperationResult Writes::remove(const Operation& operation, char* out) {
   // Notes and batches of the log do no harm if they come back, and are too many for the usual tombstones.
   const bool isRelays = reserved::isOfLinks(operation.key);
   if (!isRelays) store_.counters().deletes++;
   const KeyPlace place{operation.hash, operation.slot};
-  return write(operation, 128, false, [&](const Record* record, Draft* draft, Answer* met) {
+  return write(operation, 128, false, [&](const Record* record, Draft* draft, OperationResult* met) {
     if (record != nullptr && (operation.flags & protocol::RequestFlag::IF_VERSION) != 0 &&
         record->version() != operation.ifVersion) {
       met->status = protocol::Status::VERSION_MISMATCH;
@@ -290,34 +291,35 @@ Answer Writes::remove(const Operation& operation, char* out) {
     if (record == nullptr) met->status = protocol::Status::NOT_FOUND;
     else describe(operation, *record, out, met);
     if (operation.opcode == protocol::Opcode::UNLOCK) met->number = queueBytesOf(operation);
-    fillTombstone(draft, place, store_.chunkMs() + (isRelays ? LEASE_LIFE_MS : TOMBSTONE_LIFE_MS));
+    fillTombstone(draft, place, store_.cachedNowMs() + (isRelays ? LEASE_LIFE_MS : TOMBSTONE_LIFE_MS));
     return true;
   });
 }
 
 // Gives a fill lease for a key that was missing a moment ago (fill_leases.h). `miss` is the answer without a lease.
-Answer Writes::leaseMissing(const Operation& operation, const Answer& miss) {
+OperationResult Writes::leaseMissing(const Operation& operation, const OperationResult& miss) {
   const KeyPlace place{operation.hash, operation.slot};
-  const Answer answer = write(operation, 128, false, [&](const Record* record, Draft* draft, Answer* met) {
-    met->status = record == nullptr ? protocol::Status::NOT_FOUND : protocol::Status::EXISTS;
-    if (record != nullptr || leases_.leaseDeleted(operation, met) || isHolders(operation)) return false;
-    fillTombstone(draft, place, store_.chunkMs() + LEASE_LIFE_MS);
-    draft->lease = leases_.leaseNow();
-    return true;
-  });
-  if (answer.status == protocol::Status::EXISTS) return answer;  // written between the two locks
+  const OperationResult result =
+      write(operation, 128, false, [&](const Record* record, Draft* draft, OperationResult* met) {
+        met->status = record == nullptr ? protocol::Status::NOT_FOUND : protocol::Status::EXISTS;
+        if (record != nullptr || leases_.leaseDeleted(operation, met) || isHolders(operation)) return false;
+        fillTombstone(draft, place, store_.cachedNowMs() + LEASE_LIFE_MS);
+        draft->lease = leases_.leaseNow();
+        return true;
+      });
+  if (result.status == protocol::Status::EXISTS) return result;  // written between the two locks
   const bool hasFailed =
-      answer.status == protocol::Status::NOT_READY || answer.status == protocol::Status::OUT_OF_MEMORY;
-  if (!hasFailed && !answer.isUncached) return answer;
+      result.status == protocol::Status::NOT_READY || result.status == protocol::Status::OUT_OF_MEMORY;
+  if (!hasFailed && !result.isUncached) return result;
   // No tombstone can be written now. The caller gets its miss with a token that no SET will match.
-  Answer unleased = miss;
+  OperationResult unleased = miss;
   unleased.ttlMs = NO_LEASE_MS;
   return unleased;
 }
 
-Answer Writes::touch(const Operation& operation, char* out) {
+OperationResult Writes::touch(const Operation& operation, char* out) {
   store_.counters().touches++;
-  return write(operation, HEAD_BYTES_MAX, true, [&](const Record* record, Draft* draft, Answer* met) {
+  return write(operation, HEAD_BYTES_MAX, true, [&](const Record* record, Draft* draft, OperationResult* met) {
     if (record == nullptr) {
       met->status = protocol::Status::NOT_FOUND;
       return false;
@@ -329,17 +331,17 @@ Answer Writes::touch(const Operation& operation, char* out) {
     }
     describe(operation, *record, out, met);
     *draft = record->draft();
-    draft->expiresAt = operation.ttlMs == 0 ? 0 : store_.chunkMs() + operation.ttlMs;
+    draft->expiresAt = operation.ttlMs == 0 ? 0 : store_.cachedNowMs() + operation.ttlMs;
     return true;
   });
 }
 
-Answer Writes::increment(const Operation& operation) {
+OperationResult Writes::increment(const Operation& operation) {
   store_.counters().increments++;
   int64_t& number = writtenNumber_;
-  const Answer answer = write(
+  const OperationResult result = write(
       operation, static_cast<uint32_t>(operation.key.size()) + 128, false,
-      [&](const Record* record, Draft* draft, Answer* met) {
+      [&](const Record* record, Draft* draft, OperationResult* met) {
         if (record == nullptr) {
           if ((operation.flags & protocol::RequestFlag::NO_CREATE) != 0) {
             met->status = protocol::Status::NOT_FOUND;
@@ -364,36 +366,36 @@ Answer Writes::increment(const Operation& operation) {
           }
         }
         met->number = number;
-        keepOrSetExpiry(operation, record, store_.chunkMs(), draft);
+        keepOrSetExpiry(operation, record, store_.cachedNowMs(), draft);
         fillItem(draft, operation.key, {reinterpret_cast<const char*>(&number), sizeof number}, Chain());
         return true;
       });
   writer_.pace();
-  return answer;
+  return result;
 }
 
 // A value that outgrows one record is cut into fragments under the segment's lock, where nothing can be evicted. So
 // free regions are secured before, and if they turn out to be too few, the append is tried again with more.
-Answer Writes::append(const Operation& operation) {
+OperationResult Writes::append(const Operation& operation) {
   store_.counters().appends++;
   uint32_t regionsWanted = 0;
-  Answer answer;
+  OperationResult result;
   for (uint32_t tries = 0; tries < ROOM_TRIES_MAX; tries++) {
     const uint32_t regionsSecured = regionsWanted;
     if (regionsSecured > 0 && !writer_.makeFree(regionsSecured)) break;
-    answer = appendOnce(operation, &regionsWanted);
+    result = appendOnce(operation, &regionsWanted);
     if (regionsWanted == regionsSecured) break;
   }
-  if (answer.status == protocol::Status::OUT_OF_MEMORY) store_.counters().outOfMemory++;
+  if (result.status == protocol::Status::OUT_OF_MEMORY) store_.counters().outOfMemory++;
   writer_.pace();
-  return answer;
+  return result;
 }
 
-Answer Writes::appendOnce(const Operation& operation, uint32_t* regionsWanted) {
+OperationResult Writes::appendOnce(const Operation& operation, uint32_t* regionsWanted) {
   const KeyPlace place{operation.hash, operation.slot};
   const uint32_t regionsSecured = *regionsWanted;
   Chain chain;
-  const auto decide = [&](const Record* record, Draft* draft, Answer* met) {
+  const auto decide = [&](const Record* record, Draft* draft, OperationResult* met) {
     writer_.unstage(chain);  // of the last try, which found no room for the record itself
     chain = Chain();
     const uint32_t before = record == nullptr ? 0 : record->valueBytes();
@@ -424,14 +426,14 @@ Answer Writes::appendOnce(const Operation& operation, uint32_t* regionsWanted) {
     met->number = static_cast<int64_t>(total);
     fillItem(draft, operation.key, value, chain);
     draft->encoding = record == nullptr ? operation.encoding : record->encoding();
-    keepOrSetExpiry(operation, record, store_.chunkMs(), draft);
+    keepOrSetExpiry(operation, record, store_.cachedNowMs(), draft);
     return true;
   };
   const auto guess = static_cast<uint32_t>(operation.key.size() + operation.value.size()) + 64;
-  const Answer answer =
+  const OperationResult result =
       write(operation, guess < view_.payloadBytesMax() ? guess : view_.payloadBytesMax(), false, decide);
-  writer_.endStaging(chain, wasStored(answer));
-  return answer;
+  writer_.endStaging(chain, wasStored(result));
+  return result;
 }
 
 }  // namespace henge

@@ -27,14 +27,14 @@ class Writes {
 
   // `out` receives the wrapper of the item that was met, if the operation wants it (wrappers.h).
   // set() also runs LOCK, and remove() UNLOCK.
-  Answer set(const Operation& operation, char* out);
-  Answer remove(const Operation& operation, char* out);
-  Answer touch(const Operation& operation, char* out);
-  Answer increment(const Operation& operation);
-  Answer append(const Operation& operation);
-  Answer leaseMissing(const Operation& operation, const Answer& miss);
+  OperationResult set(const Operation& operation, char* out);
+  OperationResult remove(const Operation& operation, char* out);
+  OperationResult touch(const Operation& operation, char* out);
+  OperationResult increment(const Operation& operation);
+  OperationResult append(const Operation& operation);
+  OperationResult leaseMissing(const Operation& operation, const OperationResult& miss);
   // Stores a note for other regions (region_notes.h).
-  Answer note(Operation operation, bool isGap);
+  OperationResult note(Operation operation, bool isGap);
 
   // The last write, to be sent on its links. No links: there is nothing to send.
   const Written& written() const { return written_; }
@@ -46,12 +46,12 @@ class Writes {
   // Secures room, locks the segment, finds the key's record, lets `decide` fill the draft, and stores it.
   // `decide(record or null, &draft, &answer)` returns false when nothing is to be written.
   template <typename Decide>
-  Answer write(const Operation& operation, uint32_t bytesGuess, bool sharesFragments, Decide decide);
-  Answer put(const Operation& operation, char* out);
-  Answer stopProbe(const Operation& operation);
+  OperationResult write(const Operation& operation, uint32_t bytesGuess, bool sharesFragments, Decide decide);
+  OperationResult put(const Operation& operation, char* out);
+  OperationResult stopProbe(const Operation& operation);
   uint32_t queueBytesOf(const Operation& lock);
   bool admitProtected(const Operation& operation, const Entry& entry, Draft* draft) const;
-  Answer appendOnce(const Operation& operation, uint32_t* regionsWanted);
+  OperationResult appendOnce(const Operation& operation, uint32_t* regionsWanted);
   void fillItem(Draft* draft, std::string_view key, std::string_view value, const Chain& chain);
 
   Store& store_;

@@ -13,8 +13,9 @@ class CurrentLayout final : public Source {
     View::lay(base, constants, &view_);
     readHeader(*view_.header);
     for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
-      const Row row = view_.rowCopy(slot);
-      for (uint32_t i = 0; i < row.length; i++) isHandingOver |= (row.entries[i].role & RowMark::GOAL) != 0;
+      const ReplicaSet replicaSet = view_.replicaSetCopy(slot);
+      for (uint32_t i = 0; i < replicaSet.length; i++)
+        isHandingOver |= (replicaSet.replicas[i].role & ReplicaMark::GOAL) != 0;
     }
   }
 

@@ -23,7 +23,7 @@ namespace {
 constexpr uint32_t FIRST_LAYOUT = 4;
 constexpr uint64_t LOCK_WAIT_MS = 3000;
 constexpr uint64_t DAY_MS = 86'400'000;
-constexpr uint32_t ITEMS_PER_CHUNK = 64;
+constexpr uint32_t ITEMS_PER_SLICE = 64;
 constexpr uint32_t WIDEN_FREE_PART = 8;  // an arena with less than an eighth free counts as full
 
 // A file, mapped for reading. `base` is null if it is missing, or too short to be an arena.
@@ -93,13 +93,13 @@ bool scrub(MemoryOptions options, const Constants& found, Failure* failure) {
   options.bytes = found.bytes;
   options.valueBytesMax = found.valueBytesMax;
   options.geometry = found.geometry;
-  options.copies = found.rowEntries / ROW_ENTRIES_A_COPY;
+  options.copies = found.replicasPerSet / REPLICAS_PER_COPY;
   return Memory::create(options, failure) != nullptr;
 }
 
 // Returns the number of records that the new arena lacks. Their ghosts keep older copies out, as after an eviction.
 uint64_t copyRecords(Source& source, Memory& memory) {
-  Store store(memory, static_cast<uint32_t>(memory.takePlace()));  // nobody else has a place in the new arena
+  Store store(memory, static_cast<uint32_t>(memory.claimWorkerIndex()));  // nobody else has a place in the new arena
   View& view = store.view();
   Copies copies(view, store.locker());
   WholeSlots wholeSlots(store, copies);
@@ -108,7 +108,7 @@ uint64_t copyRecords(Source& source, Memory& memory) {
   uint64_t refused = source.clearMarks() == nullptr || store.clears().copyFrom(*source.clearMarks()) ? 0 : 1;
   uint64_t count = 0;
   const uint64_t damaged = source.read([&](const Item& item) {
-    if (count++ % ITEMS_PER_CHUNK == 0) store.beginChunk();
+    if (count++ % ITEMS_PER_SLICE == 0) store.beginTimeSlice();
     const uint16_t slot = view.localSlot(item.slot);
     uint64_t& clock = view.segments[view.segmentOf(slot)].clock;
     clock = std::max(clock, item.version.time);
@@ -173,7 +173,8 @@ void widen(const MappedFile& file, const MemoryOptions& options, const Constants
   const auto* header = reinterpret_cast<const Header*>(file.base);
   const Constants& found = header->constants;
   const bool hasRoom = header->regionsFree.load() >= found.regionCount / WIDEN_FREE_PART;
-  if (found.rowEntries >= wanted.rowEntries || header->clean.load() != CLEAN || !hasRoom || !file.lock()) return;
+  if (found.replicasPerSet >= wanted.replicasPerSet || header->clean.load() != CLEAN || !hasRoom || !file.lock())
+    return;
   const auto source = readCurrentLayout(file.base, file.bytes);
   const bool isOurs = source->nodeName == options.nodeName && isOfCluster(*source, options, wanted);
   if (!isOurs || source->usedAtMs < options.usedAtMsMin || source->isHandingOver) return;

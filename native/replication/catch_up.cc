@@ -92,7 +92,7 @@ std::string CatchUp::declareSynced(uint16_t node, std::string_view slots) {
     const SlotMoment moment = momentOf(view_, slot);
     const int rank = peers_.rankOf(slot, peer);
     const bool mayDeclare = moment.state == SlotState::PRIMARY && (moment.flags & SlotFlag::DEPOSED) == 0 &&
-                            rank >= 0 && roleOf(view_.row(slot).entries[rank].role) != RowRole::AWAY;
+                            rank >= 0 && roleOf(view_.replicaSet(slot).replicas[rank].role) != ReplicaRole::AWAY;
     PeerSlots& its = peers_.slotsOf(slot, peer);
     const uint32_t bit = peers_.bitOf(slot);
     if (!mayDeclare || (its.missed & bit) != 0 || ((its.sending & bit) != 0 && isOthers)) return;

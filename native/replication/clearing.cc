@@ -70,12 +70,12 @@ const Holders* Clearing::holders() {
   for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
     const Hold hold(store_.locker(), store_.segmentOf(static_cast<uint16_t>(slot)));
     if (view_.slots[slot].epoch != epoch) return nullptr;
-    const Row& row = view_.row(slot);
-    for (uint32_t i = 0; i < row.length; i++) {
-      const uint16_t node = view_.nodeOf(row.entries[i]);
-      const RowRole role = roleOf(row.entries[i].role);
-      addOnce(role == RowRole::AWAY || role == RowRole::RETURNING ? &unsteady : &steady, node);
-      if (role == RowRole::AWAY) addOnce(&found.away, node);
+    const ReplicaSet& replicaSet = view_.replicaSet(slot);
+    for (uint32_t i = 0; i < replicaSet.length; i++) {
+      const uint16_t node = view_.nodeOf(replicaSet.replicas[i]);
+      const ReplicaRole role = roleOf(replicaSet.replicas[i].role);
+      addOnce(role == ReplicaRole::AWAY || role == ReplicaRole::RETURNING ? &unsteady : &steady, node);
+      if (role == ReplicaRole::AWAY) addOnce(&found.away, node);
       else if (node == view_.nodeNumber) found.hasSelf = true;
       else addOnce(&found.others, node);
     }
@@ -89,7 +89,7 @@ const Holders* Clearing::holders() {
 // epoch would delete them, even if they were made after the clear.
 bool Clearing::isSettled(uint32_t epoch) const {
   const auto isUnsettled = [epoch](const Slot& slot) {
-    return slot.epoch != epoch || slot.state == static_cast<uint8_t>(SlotState::TAKING_OVER);
+    return slot.epoch != epoch || slot.state == static_cast<uint8_t>(SlotState::FAILING_OVER);
   };
   return !store_.memory().isFenced() && std::none_of(view_.slots, view_.slots + view_.slotCount(), isUnsettled);
 }
@@ -174,7 +174,7 @@ Clearing::Taken Clearing::take(std::string_view extras, std::string_view bytes, 
   if (marks.sweptAt(drop) != 0) return sweep();
   if (forgotten.epoch > knownEpoch() && marks.forgotten().version() < forgotten.version()) {
     if (!marks.hasRoom()) return sweep();
-    Installer(view_, store_.place()).resume(false);
+    Installer(view_, store_.workerIndex()).resume(false);
     uncoverBefore(store_, forgotten.epoch);
     marks.add(drop);
     return sweep();

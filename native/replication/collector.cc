@@ -51,7 +51,7 @@ void Collector::collectMore(const Extract& wanted, uint64_t cursor, Collected* o
 uint32_t Collector::recordsIn(uint32_t segment, uint32_t mask) {
   if (segment >= view_.geometry.segments) return 0;
   const Hold hold(store_.locker(), &view_.segments[segment]);
-  return Index(view_, segment, store_.place()).entriesIn(mask);
+  return Index(view_, segment, store_.workerIndex()).entriesIn(mask);
 }
 
 uint32_t Collector::expiredTombstones() { return store_.side().header().expiredTombstones.load(); }
@@ -109,7 +109,7 @@ uint64_t Collector::collectItems(const Extract& wanted, uint64_t from, Collected
     if (wanted.isHotOnly && Learner::isNew(record.head()->heat)) return true;
     Item item;
     store_.readItem(record, place, &item);
-    if (record.isExpired(store_.chunkMs())) {
+    if (record.isExpired(store_.cachedNowMs())) {
       // An expiry tells the receiver that the key had an item.
       if (record.kind() != RecordKind::ITEM) item.expiresAt = 0;
       item.kind = protocol::ItemKind::GHOST;

@@ -17,9 +17,9 @@ constexpr uint8_t BUSY_FLAGS = SlotFlag::DEPOSED | SlotFlag::MERGING | SlotFlag:
 
 // A partner is a replica that must be in sync before the slot changes hands: a present member of the old replica set or
 // of the new one. A stand-in of the old set may be a member of the new one.
-bool isPartner(uint8_t entry) {
-  const bool isOfNext = (entry & RowMark::NEXT) != 0 && roleOf(entry) != RowRole::AWAY;
-  return roleOf(entry) == RowRole::MEMBER || roleOf(entry) == RowRole::RECEIVER || isOfNext;
+bool isPartner(uint8_t roleBits) {
+  const bool isOfNext = (roleBits & ReplicaMark::NEXT) != 0 && roleOf(roleBits) != ReplicaRole::AWAY;
+  return roleOf(roleBits) == ReplicaRole::MEMBER || roleOf(roleBits) == ReplicaRole::RECEIVER || isOfNext;
 }
 
 }  // namespace
@@ -33,8 +33,9 @@ bool HandOver::isFromLeader(uint16_t slot, const Arrival& arrival) const {
 bool HandOver::hasSay(uint16_t slot, const Arrival& arrival) {
   assert(holdsLock(view_, locker_, slot) && "rule 4: a write is checked and applied under one lock");
   if (arrival.sender != 0) {
-    const Row& row = view_.row(slot);
-    const bool isKnown = view_.nodeOf(row.entries[0]) == arrival.sender && (row.entries[0].role & RowMark::GOAL) == 0;
+    const ReplicaSet& replicaSet = view_.replicaSet(slot);
+    const bool isKnown = view_.nodeOf(replicaSet.replicas[0]) == arrival.sender &&
+                         (replicaSet.replicas[0].role & ReplicaMark::GOAL) == 0;
     if (!isKnown) follow(slot, arrival);
   }
   return arrival.sender == 0 || isFromLeader(slot, arrival) || (arrival.isMerge && peers_.isLedHere(slot));
@@ -42,13 +43,13 @@ bool HandOver::hasSay(uint16_t slot, const Arrival& arrival) {
 
 // Whether every partner has every write of this node. `mayLag`: or has only fallen behind, or is a receiver.
 bool HandOver::isEverybodySynced(uint16_t slot, bool mayLag) const {
-  const Row& row = view_.row(slot);
+  const ReplicaSet& replicaSet = view_.replicaSet(slot);
   const uint32_t bit = peers_.bitOf(slot);
-  for (uint32_t i = 1; i < row.length && i < ROW_MAX; i++) {
-    if (!isPartner(row.entries[i].role)) continue;
-    if (row.entries[i].peer >= PEERS_MAX) return false;
-    const PeerSlots& slots = peers_.slotsOf(slot, row.entries[i].peer);
-    if (mayLag && ((slots.told & bit) != 0 || roleOf(row.entries[i].role) == RowRole::RECEIVER)) continue;
+  for (uint32_t i = 1; i < replicaSet.length && i < REPLICAS_MAX; i++) {
+    if (!isPartner(replicaSet.replicas[i].role)) continue;
+    if (replicaSet.replicas[i].peer >= PEERS_MAX) return false;
+    const PeerSlots& slots = peers_.slotsOf(slot, replicaSet.replicas[i].peer);
+    if (mayLag && ((slots.told & bit) != 0 || roleOf(replicaSet.replicas[i].role) == ReplicaRole::RECEIVER)) continue;
     if ((slots.synced & bit) == 0 || ((slots.missed | slots.sending) & bit) != 0) return false;
   }
   return true;
@@ -61,9 +62,11 @@ std::string HandOver::sealSome(uint16_t goal, std::string_view slots, uint32_t s
     if (count == slotsMax || Coverage(view_).unsureBefore(slot) != 0) return;
     const SlotMoment moment = momentOf(view_, slot);
     const bool isOpen = moment.state == SlotState::PRIMARY && (moment.flags & BUSY_FLAGS) == 0;
-    const Row& row = view_.row(slot);
-    const bool isStaying = goal == view_.nodeNumber && (row.entries[0].role & RowMark::HOME) != 0;
-    if (!isOpen || !(isStaying || isGoal(row, view_.rankOfNode(row, goal))) || !isEverybodySynced(slot, mayLag)) return;
+    const ReplicaSet& replicaSet = view_.replicaSet(slot);
+    const bool isStaying = goal == view_.nodeNumber && (replicaSet.replicas[0].role & ReplicaMark::HOME) != 0;
+    if (!isOpen || !(isStaying || isGoal(replicaSet, view_.rankOfNode(replicaSet, goal))) ||
+        !isEverybodySynced(slot, mayLag))
+      return;
     changeFlags(view_, slot, 0, SlotFlag::SEALED);
     addSlot(&sealed, slot);
     count++;
@@ -116,11 +119,12 @@ std::string HandOver::acceptLead(uint16_t former, uint32_t epoch, std::string_vi
     follow(slot, Arrival{former, epoch});
     const SlotMoment before = momentOf(view_, slot);
     if (before.epoch != epoch) return;
-    const Row& row = view_.row(slot);
-    const int rank = row.rankOf(THIS_NODE);
-    const bool isDone = before.state == SlotState::PRIMARY && rank == 0 && (row.entries[0].role & RowMark::GOAL) != 0;
+    const ReplicaSet& replicaSet = view_.replicaSet(slot);
+    const int rank = replicaSet.rankOf(THIS_NODE);
+    const bool isDone =
+        before.state == SlotState::PRIMARY && rank == 0 && (replicaSet.replicas[0].role & ReplicaMark::GOAL) != 0;
     if (!isDone) {
-      if (before.state != SlotState::REPLICA || before.leader != former || !isGoal(row, rank)) return;
+      if (before.state != SlotState::REPLICA || before.leader != former || !isGoal(replicaSet, rank)) return;
       lead(slot, before, static_cast<uint32_t>(rank));
     }
     addSlot(&accepted, slot);
@@ -132,16 +136,16 @@ std::string HandOver::acceptLead(uint16_t former, uint32_t epoch, std::string_vi
 // marked for a full resync.
 void HandOver::lead(uint16_t slot, const SlotMoment& before, uint32_t rank) {
   assert(before.state == SlotState::REPLICA && "rule 33: only a replica in sync accepts a slot");
-  Row row = view_.rowCopy(slot);
+  ReplicaSet replicaSet = view_.replicaSetCopy(slot);
   const uint32_t former = peers_.find(before.leader);
-  row.leaderBefore = before.leader;
-  row.heldUntilMs = SINCE_NOTHING;
-  putFirst(&row, rank);
-  beginRow(view_, slot, row);
-  eachPeer(row, [&](uint32_t peer, const RowEntry& entry) {
+  replicaSet.leaderBefore = before.leader;
+  replicaSet.heldUntilMs = SINCE_NOTHING;
+  putFirst(&replicaSet, rank);
+  beginReplicaSet(view_, slot, replicaSet);
+  eachPeer(replicaSet, [&](uint32_t peer, const Replica& replica) {
     peers_.forget(slot, peer);
     setBits(&peers_.slotsOf(slot, peer).told, peers_.bitOf(slot));
-    const bool lacksNothing = isPartner(entry.role) || peer == former;
+    const bool lacksNothing = isPartner(replica.role) || peer == former;
     if (lacksNothing) setBits(&peers_.slotsOf(slot, peer).synced, peers_.bitOf(slot));
     else peers_.beginWhole(slot, peer);
   });
@@ -152,8 +156,8 @@ void HandOver::yield(uint16_t leader, uint32_t epoch, std::string_view slots) {
   changeSlots(view_, locker_, slots, [&](uint16_t slot) {
     noteOpen(slot);
     const SlotMoment before = momentOf(view_, slot);
-    const int rank = view_.rankOfNode(view_.row(slot), leader);
-    const bool mayYield = isGiven(before) || before.state == SlotState::TAKING_OVER;
+    const int rank = view_.rankOfNode(view_.replicaSet(slot), leader);
+    const bool mayYield = isGiven(before) || before.state == SlotState::FAILING_OVER;
     if (before.epoch == epoch && mayYield && rank > 0) yieldTo(slot, before, static_cast<uint32_t>(rank));
   });
 }
@@ -173,18 +177,18 @@ Heirs HandOver::heirsOf(uint16_t slot) {
   Heirs heirs;
   if (peers_.isLedHere(slot)) return heirs;
   const SlotMoment moment = momentOf(view_, slot);
-  const Row& row = view_.row(slot);
+  const ReplicaSet& replicaSet = view_.replicaSet(slot);
   const bool isHanded = (moment.flags & SlotFlag::HANDED) != 0;
   const bool hasHeir = isHanded || (moment.flags & SlotFlag::INHERITED) != 0;
   const bool isInSync = moment.state == SlotState::REPLICA;
   // A leader names itself as the heir before it serves, and so before it declares this node in sync.
   heirs.isFinal = hasHeir || isInSync;
-  const bool isLedByGoal = (row.entries[0].role & RowMark::GOAL) != 0;
+  const bool isLedByGoal = (replicaSet.replicas[0].role & ReplicaMark::GOAL) != 0;
   if (isInSync && isLedByGoal && moment.leaderEpoch == moment.epoch) heirs.handedInEpoch = moment.epoch;
-  eachPeer(row, [&](uint32_t peer, const RowEntry& entry) {
+  eachPeer(replicaSet, [&](uint32_t peer, const Replica& replica) {
     const bool wasPartner = isHanded && (peers_.slotsOf(slot, peer).synced & peers_.bitOf(slot)) != 0;
-    heirs.complete[peer] = hasHeir && (&entry == row.entries || wasPartner);
-    heirs.voters[peer] = roleOf(entry.role) != RowRole::AWAY && isVoterOf(row, entry.role, false);
+    heirs.complete[peer] = hasHeir && (&replica == replicaSet.replicas || wasPartner);
+    heirs.voters[peer] = roleOf(replica.role) != ReplicaRole::AWAY && isVoterOf(replicaSet, replica.role, false);
   });
   return heirs;
 }
@@ -194,23 +198,24 @@ Heirs HandOver::heirsOf(uint16_t slot) {
 void HandOver::noteOpen(uint16_t slot) {
   const uint64_t sealedAtMicroseconds = std::exchange(sealedAtMicroseconds_[slot], 0);
   if (sealedAtMicroseconds == 0) return;
-  uint64_t& longest = view_.counters[place_].sealedMicrosecondsMax;
+  uint64_t& longest = view_.counters[workerIndex_].sealedMicrosecondsMax;
   longest = std::max(longest, steadyMicroseconds(view_) - sealedAtMicroseconds);
 }
 
 void HandOver::yieldTo(uint16_t slot, const SlotMoment& before, uint32_t rank) {
   assert((before.state != SlotState::PRIMARY || isGiven(before)) && "rule 33: a leader yields only what it has given");
-  Row row = view_.rowCopy(slot);
-  row.leaderBefore = before.leader;
-  row.heldUntilMs = before.state == SlotState::JOINING || before.state == SlotState::TAKING_OVER ? 0 : SINCE_NOTHING;
-  putFirst(&row, rank);
-  eachPeer(row, [&](uint32_t peer, const RowEntry& entry) {
+  ReplicaSet replicaSet = view_.replicaSetCopy(slot);
+  replicaSet.leaderBefore = before.leader;
+  replicaSet.heldUntilMs =
+      before.state == SlotState::JOINING || before.state == SlotState::FAILING_OVER ? 0 : SINCE_NOTHING;
+  putFirst(&replicaSet, rank);
+  eachPeer(replicaSet, [&](uint32_t peer, const Replica& replica) {
     peers_.forget(slot, peer);
-    const bool isHeir = isGiven(before) && isPartner(entry.role);
+    const bool isHeir = isGiven(before) && isPartner(replica.role);
     if (isHeir) setBits(&peers_.slotsOf(slot, peer).synced, peers_.bitOf(slot));
   });
-  beginRow(view_, slot, row);
-  setMoment(view_, slot, afterYield(before, view_.nodeOf(row.entries[0]), heirsAfterGiving(slot)));
+  beginReplicaSet(view_, slot, replicaSet);
+  setMoment(view_, slot, afterYield(before, view_.nodeOf(replicaSet.replicas[0]), heirsAfterGiving(slot)));
 }
 
 // Decides which replicas count as acknowledgements for writes that are still pending here
@@ -218,13 +223,13 @@ void HandOver::yieldTo(uint16_t slot, const SlotMoment& before, uint32_t rank) {
 // set is incomplete, only the target is sure to count, and only together with this node's own copy. So this node must
 // stay in the set.
 uint8_t HandOver::heirsAfterGiving(uint16_t slot) const {
-  const Row& row = view_.row(slot);
+  const ReplicaSet& replicaSet = view_.replicaSet(slot);
   uint32_t count = 0;
   bool isStaying = false;
-  for (uint32_t i = 0; i < row.length && i < ROW_MAX; i++) {
-    if (!isVoter(view_, slot, row.entries[i].role) || !isPartner(row.entries[i].role)) continue;
+  for (uint32_t i = 0; i < replicaSet.length && i < REPLICAS_MAX; i++) {
+    if (!isVoter(view_, slot, replicaSet.replicas[i].role) || !isPartner(replicaSet.replicas[i].role)) continue;
     count++;
-    isStaying = isStaying || row.entries[i].peer == THIS_NODE;
+    isStaying = isStaying || replicaSet.replicas[i].peer == THIS_NODE;
   }
   if (count >= view_.header->rf.load(std::memory_order_relaxed)) return SlotFlag::HANDED;
   return isStaying ? SlotFlag::INHERITED : uint8_t{0};
@@ -233,17 +238,18 @@ uint8_t HandOver::heirsAfterGiving(uint16_t slot) const {
 // A frame of the source names it as the leader until the target's first frame arrives; from then on the target leads.
 // Items of a walk count only on replicas, because a leader may have requested that walk itself.
 void HandOver::follow(uint16_t slot, const Arrival& arrival) {
-  const Row& row = view_.row(slot);
-  const int rank = view_.rankOfNode(row, arrival.sender);
+  const ReplicaSet& replicaSet = view_.replicaSet(slot);
+  const int rank = view_.rankOfNode(replicaSet, arrival.sender);
   if (rank < 0) return;
-  const uint8_t mark = row.entries[rank].role & (RowMark::FORMER | RowMark::GOAL);
+  const uint8_t mark = replicaSet.replicas[rank].role & (ReplicaMark::FORMER | ReplicaMark::GOAL);
   const SlotMoment moment = momentOf(view_, slot);
   const bool isHeard = (moment.flags & SlotFlag::GOAL_HEARD) != 0;
-  if (mark == 0 || moment.epoch != arrival.epoch || (mark == RowMark::FORMER && (isHeard || isGiven(moment)))) return;
-  const bool mayYield = isGiven(moment) || moment.state == SlotState::TAKING_OVER;
+  if (mark == 0 || moment.epoch != arrival.epoch || (mark == ReplicaMark::FORMER && (isHeard || isGiven(moment))))
+    return;
+  const bool mayYield = isGiven(moment) || moment.state == SlotState::FAILING_OVER;
   if (!isCopy(moment.state) && (arrival.isMerge || !mayYield)) return;
   if (rank > 0) yieldTo(slot, moment, static_cast<uint32_t>(rank));
-  if (mark == RowMark::GOAL && !isHeard) changeFlags(view_, slot, 0, SlotFlag::GOAL_HEARD);
+  if (mark == ReplicaMark::GOAL && !isHeard) changeFlags(view_, slot, 0, SlotFlag::GOAL_HEARD);
 }
 
 }  // namespace henge

@@ -7,17 +7,17 @@
 // A slot that keeps its leader but changes replicas is settled in the same way: it is sealed and drained, and from then
 // on the new replica set acknowledges its writes (docs/internals/replication.md, rule 32).
 //
-// The source (RowMark::FORMER) leads the slot until the hand-over, the target (RowMark::GOAL) from then on. A seal can
-// be opened again at any time. A slot that was given belongs to the target, unless the target refuses it or the next
-// epoch decides otherwise (docs/internals/replication.md, rule 34). A slot changes hands at most once in an epoch:
-// after the target's first frame, a replica refuses late frames of the source.
+// The source (ReplicaMark::FORMER) leads the slot until the hand-over, the target (ReplicaMark::GOAL) from then on. A
+// seal can be opened again at any time. A slot that was given belongs to the target, unless the target refuses it or
+// the next epoch decides otherwise (docs/internals/replication.md, rule 34). A slot changes hands at most once in an
+// epoch: after the target's first frame, a replica refuses late frames of the source.
 #pragma once
 
 #include <bitset>
 #include <vector>
 
 #include "../store/rings.h"
-#include "rows.h"
+#include "replica_sets.h"
 
 namespace henge {
 
@@ -40,7 +40,7 @@ struct Heirs {
 
 class HandOver {
  public:
-  HandOver(View& view, Locker& locker) : view_(view), locker_(locker), place_(locker.place()) {}
+  HandOver(View& view, Locker& locker) : view_(view), locker_(locker), workerIndex_(locker.workerIndex()) {}
   HandOver(const HandOver&) = delete;
   HandOver& operator=(const HandOver&) = delete;
 
@@ -88,7 +88,7 @@ class HandOver {
 
   View& view_;
   Locker& locker_;
-  uint32_t place_;
+  uint32_t workerIndex_;
   Peers peers_{view_};
   Rings rings_{view_};
   // By slot; 0: not sealed by this worker.

@@ -11,8 +11,10 @@ namespace henge {
 namespace {
 
 // The row's leader: its first entry. 0: all nodes of the row are away.
-uint16_t leaderOf(const View& view, const Row& row) {
-  return row.length == 0 || roleOf(row.entries[0].role) == RowRole::AWAY ? 0 : view.nodeOf(row.entries[0]);
+uint16_t leaderOf(const View& view, const ReplicaSet& replicaSet) {
+  return replicaSet.length == 0 || roleOf(replicaSet.replicas[0].role) == ReplicaRole::AWAY
+             ? 0
+             : view.nodeOf(replicaSet.replicas[0]);
 }
 
 // Keeps a slot's leader in a new epoch during a membership change. If the source or the target of a hand-over led the
@@ -22,69 +24,75 @@ uint16_t leaderOf(const View& view, const Row& row) {
 // After a missed epoch this node only knows whether it led the slot itself. And if the row names this node first, it
 // does not assume that the source still leads: it may have missed the hand-over. It then starts a failover, and learns
 // from the other nodes whether one of them leads.
-void keepLeader(const View& view, Row* row, const Row& old, const SlotMoment& before, bool isGapless) {
+void keepLeader(const View& view, ReplicaSet* replicaSet, const ReplicaSet& old, const SlotMoment& before,
+                bool isConsecutive) {
   const bool isSelf = before.leader == view.nodeNumber;
-  if (before.leader == 0 || !(isGapless || (isSelf && isLed(before.state)))) return;
-  const int rank = view.rankOfNode(*row, before.leader);
-  const bool isGuess = !isSelf && old.length > 0 && (old.entries[0].role & RowMark::FORMER) != 0;
-  if (isGuess && row->entries[0].peer == THIS_NODE) return;
-  if (rank <= 0 || (row->entries[rank].role & (RowMark::FORMER | RowMark::GOAL)) == 0) return;
+  if (before.leader == 0 || !(isConsecutive || (isSelf && isLed(before.state)))) return;
+  const int rank = view.rankOfNode(*replicaSet, before.leader);
+  const bool isGuess = !isSelf && old.length > 0 && (old.replicas[0].role & ReplicaMark::FORMER) != 0;
+  if (isGuess && replicaSet->replicas[0].peer == THIS_NODE) return;
+  if (rank <= 0 || (replicaSet->replicas[rank].role & (ReplicaMark::FORMER | ReplicaMark::GOAL)) == 0) return;
   // The same holds for a target that was carried through the last epoch without a frame, when the change is suspended.
   // It may have handed the slot back in an earlier suspension.
   const bool isUnheard = !isSelf && before.leaderEpoch < before.epoch && (before.flags & SlotFlag::GOAL_HEARD) == 0;
-  if (isUnheard && row->entries[0].peer == THIS_NODE && (row->entries[rank].role & RowMark::FORMER) != 0) return;
-  const RowRole role = roleOf(row->entries[rank].role);
-  if (role == RowRole::MEMBER || role == RowRole::RECEIVER) putFirst(row, static_cast<uint32_t>(rank));
+  if (isUnheard && replicaSet->replicas[0].peer == THIS_NODE &&
+      (replicaSet->replicas[rank].role & ReplicaMark::FORMER) != 0)
+    return;
+  const ReplicaRole role = roleOf(replicaSet->replicas[rank].role);
+  if (role == ReplicaRole::MEMBER || role == ReplicaRole::RECEIVER) putFirst(replicaSet, static_cast<uint32_t>(rank));
 }
 
 // Whether this replica's slot was handed over before the epoch, though no frame of the target has arrived yet: the
 // epoch that ends the change then names the target as the leader. If the source is absent, the target may lead by a
 // failover instead, and lack writes itself.
-bool wasHandedUnnoticed(const View& view, const Row& old, const Row& next, const SlotMoment& before,
+bool wasHandedUnnoticed(const View& view, const ReplicaSet& old, const ReplicaSet& next, const SlotMoment& before,
                         const SlotArrival& arrival) {
   const int source = view.rankOfNode(next, before.leader);
-  const RowRole role = source < 0 ? RowRole::MEMBER : roleOf(next.entries[source].role);
-  if (role == RowRole::AWAY || role == RowRole::RETURNING) return false;
+  const ReplicaRole role = source < 0 ? ReplicaRole::MEMBER : roleOf(next.replicas[source].role);
+  if (role == ReplicaRole::AWAY || role == ReplicaRole::RETURNING) return false;
   const int rank = view.rankOfNode(old, arrival.leader);
   return isCopy(before.state) && arrival.isCopy && isContiguous(before, arrival.epoch) && rank > 0 &&
-         (old.entries[rank].role & RowMark::GOAL) != 0;
+         (old.replicas[rank].role & ReplicaMark::GOAL) != 0;
 }
 
 // Whether a node that may have acknowledged writes is missing from the next row (docs/internals/replication.md, rule
 // 12). The end of a change of members does not count, unless a node is lost with it: every member that stays has been
 // sent everything before. A peer that is returning may have lost its arena, so it counts as missing.
-bool losesCopy(const Row& old, const Row& next) {
-  const auto isOfChange = [](const Row& row) { return (row.entries[0].role & ~RowMark::ROLE) != 0; };
+bool losesCopy(const ReplicaSet& old, const ReplicaSet& next) {
+  const auto isOfChange = [](const ReplicaSet& replicaSet) {
+    return (replicaSet.replicas[0].role & ~ReplicaMark::ROLE) != 0;
+  };
   const bool endsChange = isOfChange(old) && !isOfChange(next);
-  for (uint32_t i = 0; i < old.length && i < ROW_MAX; i++) {
-    const int rank = next.rankOf(old.entries[i].peer);
+  for (uint32_t i = 0; i < old.length && i < REPLICAS_MAX; i++) {
+    const int rank = next.rankOf(old.replicas[i].peer);
     if (endsChange && rank < 0) continue;
-    const RowRole role = rank < 0 ? RowRole::AWAY : roleOf(next.entries[rank].role);
-    const bool isHere = role != RowRole::AWAY && (role != RowRole::RETURNING || old.entries[i].peer == THIS_NODE);
-    if (roleOf(old.entries[i].role) != RowRole::AWAY && !isHere) return true;
+    const ReplicaRole role = rank < 0 ? ReplicaRole::AWAY : roleOf(next.replicas[rank].role);
+    const bool isHere =
+        role != ReplicaRole::AWAY && (role != ReplicaRole::RETURNING || old.replicas[i].peer == THIS_NODE);
+    if (roleOf(old.replicas[i].role) != ReplicaRole::AWAY && !isHere) return true;
   }
   return false;
 }
 
 // Whether this node was returning, and its leader is away now (docs/internals/replication.md, rule 30).
-bool wasBypassed(const Row& old, const Row& next) {
-  const auto has = [](const Row& row, uint8_t peer, RowRole role) {
-    const int rank = row.rankOf(peer);
-    return rank >= 0 && roleOf(row.entries[rank].role) == role;
+bool wasBypassed(const ReplicaSet& old, const ReplicaSet& next) {
+  const auto has = [](const ReplicaSet& replicaSet, uint8_t peer, ReplicaRole role) {
+    const int rank = replicaSet.rankOf(peer);
+    return rank >= 0 && roleOf(replicaSet.replicas[rank].role) == role;
   };
-  return has(old, THIS_NODE, RowRole::RETURNING) && has(next, old.entries[0].peer, RowRole::AWAY);
+  return has(old, THIS_NODE, ReplicaRole::RETURNING) && has(next, old.replicas[0].peer, ReplicaRole::AWAY);
 }
 
 // The time up to which a replica has the writes to a slot. The slot may have been handed over without its knowledge,
 // while the source's watermark goes on rising. So the target's watermark counts too (docs/internals/replication.md,
 // rule 12).
-uint64_t watermarkOf(const View& view, const Row& row) {
+uint64_t watermarkOf(const View& view, const ReplicaSet& replicaSet) {
   uint64_t lowest = SINCE_NOTHING;
-  for (uint32_t i = 0; i < row.length && i < ROW_MAX; i++) {
-    const RowEntry& entry = row.entries[i];
-    const bool mayLead = i == 0 || (entry.role & RowMark::GOAL) != 0;
-    if (mayLead && entry.peer < PEERS_MAX)
-      lowest = std::min(lowest, view.peers[entry.peer].watermark.load() & SINCE_NOTHING);
+  for (uint32_t i = 0; i < replicaSet.length && i < REPLICAS_MAX; i++) {
+    const Replica& replica = replicaSet.replicas[i];
+    const bool mayLead = i == 0 || (replica.role & ReplicaMark::GOAL) != 0;
+    if (mayLead && replica.peer < PEERS_MAX)
+      lowest = std::min(lowest, view.peers[replica.peer].watermark.load() & SINCE_NOTHING);
   }
   return lowest;
 }
@@ -148,24 +156,25 @@ bool isEmpty(const View& view) {
 }
 
 // Whether no installation has ever reached the last slot. The header does not tell: a migration sets its epoch.
-bool hasNoRows(const View& view) {
+bool hasNoReplicaSets(const View& view) {
   const auto last = static_cast<uint16_t>(view.slotCount() - 1);
-  return view.slots[last].epoch == 0 && view.row(last).length == 0;
+  return view.slots[last].epoch == 0 && view.replicaSet(last).length == 0;
 }
 
 bool keepsOneCopy(const View& view, const Installation& installation) {
   return hasOneCopy(view) && installation.rf == 1 && installation.settledRf <= 1;
 }
 
-bool isReceiverIn(const Row& row) {
-  const int rank = row.rankOf(THIS_NODE);
-  return rank >= 0 && roleOf(row.entries[rank].role) == RowRole::RECEIVER;
+bool isReceiverIn(const ReplicaSet& replicaSet) {
+  const int rank = replicaSet.rankOf(THIS_NODE);
+  return rank >= 0 && roleOf(replicaSet.replicas[rank].role) == ReplicaRole::RECEIVER;
 }
 
 // Whether no other node can have the slot's history. A returning member may have had a stand-in.
-bool isAloneIn(const Row& row) {
-  return row.length == 1 && row.entries[0].peer == THIS_NODE && roleOf(row.entries[0].role) != RowRole::RETURNING &&
-         roleOf(row.entries[0].role) != RowRole::AWAY;
+bool isAloneIn(const ReplicaSet& replicaSet) {
+  return replicaSet.length == 1 && replicaSet.replicas[0].peer == THIS_NODE &&
+         roleOf(replicaSet.replicas[0].role) != ReplicaRole::RETURNING &&
+         roleOf(replicaSet.replicas[0].role) != ReplicaRole::AWAY;
 }
 
 std::string withoutSlots(const View& view, std::string_view slots, std::string_view others) {
@@ -186,14 +195,14 @@ void installFactor(Header* header, const Installation& installation) {
 
 }  // namespace
 
-void putFirst(Row* row, uint32_t rank) {
-  std::rotate(row->entries, row->entries + rank, row->entries + rank + 1);
+void putFirst(ReplicaSet* replicaSet, uint32_t rank) {
+  std::rotate(replicaSet->replicas, replicaSet->replicas + rank, replicaSet->replicas + rank + 1);
 }
 
 SlotMoment momentOf(const View& view, uint16_t slot) {
   const Slot& word = view.slots[slot];
-  const Row& row = view.row(slot);
-  return {static_cast<SlotState>(word.state), word.flags, word.epoch, leaderOf(view, row), word.leaderEpoch};
+  const ReplicaSet& replicaSet = view.replicaSet(slot);
+  return {static_cast<SlotState>(word.state), word.flags, word.epoch, leaderOf(view, replicaSet), word.leaderEpoch};
 }
 
 void setMoment(const View& view, uint16_t slot, const SlotMoment& moment) {
@@ -201,7 +210,7 @@ void setMoment(const View& view, uint16_t slot, const SlotMoment& moment) {
   if (before.epoch != 0) assertTransition(before, moment);
   const bool beginsToLead = !isLed(before.state) && isLed(moment.state);
   assert((!beginsToLead || before.leader == view.nodeNumber) && "rule 34: only the first node of a row leads");
-  view.slots[slot].leaderEpoch = moment.leaderEpoch;  // changes only after beginRow()
+  view.slots[slot].leaderEpoch = moment.leaderEpoch;  // changes only after beginReplicaSet()
   cover(view, slot, moment);
   setState(view, slot, moment);
 }
@@ -212,19 +221,19 @@ void changeFlags(const View& view, uint16_t slot, uint8_t cleared, uint8_t set) 
   setMoment(view, slot, moment);
 }
 
-void beginRow(const View& view, uint16_t slot, const Row& row) {
+void beginReplicaSet(const View& view, uint16_t slot, const ReplicaSet& replicaSet) {
   setState(view, slot, SlotMoment{});
   __atomic_thread_fence(__ATOMIC_RELEASE);
-  view.setRow(slot, row);
+  view.storeReplicaSet(slot, replicaSet);
 }
 
 bool Installer::install(const Installation& installation) {
-  const InstallLock lock(view_, place_);
+  const InstallLock lock(view_, workerIndex_);
   Header* header = view_.header;
   if (header->epoch.load(std::memory_order_acquire) >= installation.epoch) return false;
   uint64_t clock = 0;
   // A migrated arena has no rows either, but it has the items of its predecessor.
-  const bool isFirst = hasNoRows(view_);
+  const bool isFirst = hasNoReplicaSets(view_);
   isMigrated_ = isFirst && !isEmpty(view_);
   isReplacement_ = header->epoch.load() == 0 && !installation.isFounding && !isMigrated_;
   enlist(installation);
@@ -240,7 +249,7 @@ bool Installer::install(const Installation& installation) {
     for (uint32_t j = 0; j < view_.geometry.slotsPerSegment; j++) {
       const auto slot = static_cast<uint16_t>(i * view_.geometry.slotsPerSegment + j);
       installSlot(installation, slot);
-      const uint32_t leader = view_.row(slot).entries[0].peer;
+      const uint32_t leader = view_.replicaSet(slot).replicas[0].peer;
       if (leader < PEERS_MAX) leading_.set(leader);
     }
     for (uint32_t peer = 0; peer < PEERS_MAX; peer++) {
@@ -283,7 +292,7 @@ void Installer::retire(uint32_t epoch) {
     noteLeaving(slot, before);
     if (SlotCoverage* coverage = Coverage(view_).find(slot)) coverage->keptSince = epoch;
     setState(view_, slot, SlotMoment{SlotState::NONE, 0, std::max(before.epoch, 1U), 0, 0});
-    view_.setRow(slot, Row{});
+    view_.storeReplicaSet(slot, ReplicaSet{});
   });
 }
 
@@ -294,17 +303,17 @@ void Installer::enter(const Installation& installation, std::string_view held) {
   const std::string complete = leftOvers.kept();
   std::string kept = noSlots(view_);
   for (uint32_t slot = 0; slot < view_.slotCount() && mayKeep_; slot++) {
-    const Row row = rowOf(installation, static_cast<uint16_t>(slot));
-    const bool hasLeader = leaderOf(view_, row) != 0 && row.entries[0].peer != THIS_NODE;
-    if (hasSlot(complete, slot) && hasLeader && isReceiverIn(row)) addSlot(&kept, slot);
+    const ReplicaSet replicaSet = replicaSetOf(installation, static_cast<uint16_t>(slot));
+    const bool hasLeader = leaderOf(view_, replicaSet) != 0 && replicaSet.replicas[0].peer != THIS_NODE;
+    if (hasSlot(complete, slot) && hasLeader && isReceiverIn(replicaSet)) addSlot(&kept, slot);
   }
   noteForfeit(held, kept);
   leftOvers.remove(withoutSlots(view_, allSlots(view_), kept), installation.epoch);
   changeSlots(view_, locker_, allSlots(view_), [&](uint16_t slot) {
     changeFlags(view_, slot, UINT8_MAX, 0);
-    view_.row(slot).heldUntilMs = 0;
+    view_.replicaSet(slot).heldUntilMs = 0;
     if (SlotCoverage* coverage = Coverage(view_).find(slot)) coverage->keptSince = installation.epoch;
-    if (isAloneIn(rowOf(installation, slot))) Coverage(view_).raiseFloor(slot, installation.epoch);
+    if (isAloneIn(replicaSetOf(installation, slot))) Coverage(view_).raiseFloor(slot, installation.epoch);
   });
   forgetPeers();
 }
@@ -328,10 +337,10 @@ void Installer::reviewReceived(const Installation& installation) {
   std::string orphaned = noSlots(view_);
   changeSlots(view_, locker_, allSlots(view_), [&](uint16_t slot) {
     const SlotMoment before = momentOf(view_, slot);
-    const Row row = rowOf(installation, slot);
+    const ReplicaSet replicaSet = replicaSetOf(installation, slot);
     if (before.state != SlotState::JOINING || before.epoch >= installation.epoch) return;
-    if (isAloneIn(row)) addSlot(&orphaned, slot);
-    if (isKeptCopy(view_, slot) && leaderOf(view_, row) != before.leader) addSlot(&unproven, slot);
+    if (isAloneIn(replicaSet)) addSlot(&orphaned, slot);
+    if (isKeptCopy(view_, slot) && leaderOf(view_, replicaSet) != before.leader) addSlot(&unproven, slot);
   });
   noteForfeit(unproven, noSlots(view_));
   LeftOvers(view_, locker_).remove(unproven, installation.epoch);
@@ -354,8 +363,8 @@ void Installer::noteForfeit(std::string_view held, std::string_view kept) {
 // there is a link to them.
 void Installer::enlist(const Installation& installation) {
   std::vector<bool> isNamed(UINT16_MAX + 1, false);
-  const size_t entries = installation.rowCount * ROW_MAX;
-  for (size_t i = 0; i < entries; i++) isNamed[installation.rows[i]] = true;
+  const size_t elements = installation.replicaSetCount * REPLICAS_MAX;
+  for (size_t i = 0; i < elements; i++) isNamed[installation.replicaSets[i]] = true;
   for (uint32_t i = 0; i < PEERS_MAX; i++) {
     const uint32_t node = view_.peers[i].node.load();
     leaving_[i] = node != 0 && !isNamed[node & UINT16_MAX] && !Rings(view_).hasRing(i);
@@ -377,7 +386,7 @@ bool Installer::freeUnused() {
   for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
     const auto local = static_cast<uint16_t>(slot);
     const Hold hold(locker_, &view_.segments[view_.segmentOf(local)]);
-    eachPeer(view_.row(local), [&](uint32_t peer, const RowEntry&) { unused.reset(peer); });
+    eachPeer(view_.replicaSet(local), [&](uint32_t peer, const Replica&) { unused.reset(peer); });
   }
   for (uint32_t peer = 0; peer < PEERS_MAX; peer++) {
     if (!unused.test(peer)) continue;
@@ -395,18 +404,18 @@ bool Installer::freeUnused() {
 uint32_t Installer::addPeer(uint16_t node) {
   uint32_t peer = NO_PEER;
   evictUntil([&] {
-    peer = Peers(view_).add(node, place_);
+    peer = Peers(view_).add(node, workerIndex_);
     return peer != NO_PEER;
   });
-  evictUntil([&] { return Coverage::prepare(view_, place_); });
+  evictUntil([&] { return Coverage::prepare(view_, workerIndex_); });
   return peer;
 }
 
 template <typename Allocate>
 void Installer::evictUntil(Allocate allocate) {
   if (allocate()) return;
-  Log fresh(view_, place_, LOG_NEW);
-  Log kept(view_, place_, LOG_KEPT);
+  Log fresh(view_, workerIndex_, LOG_NEW);
+  Log kept(view_, workerIndex_, LOG_KEPT);
   Evictor evictor(view_, locker_, fresh, kept, view_.seed.first);
   while (Pool(view_).countFree() == 0 && evictor.run(nowMs(view_)) && !allocate()) {
   }
@@ -425,73 +434,77 @@ void Installer::reviewPeers() {
   }
 }
 
-Row Installer::rowOf(const Installation& installation, uint16_t slot) const {
-  Row row = {};
-  const size_t first = static_cast<size_t>(installation.rowOf[slot]) * ROW_MAX;
-  while (row.length < ROW_MAX && installation.rows[first + row.length] != 0) {
-    row.entries[row.length] = {peerOf_[installation.rows[first + row.length]], installation.roles[first + row.length]};
-    row.length++;
+ReplicaSet Installer::replicaSetOf(const Installation& installation, uint16_t slot) const {
+  ReplicaSet replicaSet = {};
+  const size_t first = static_cast<size_t>(installation.replicaSetOf[slot]) * REPLICAS_MAX;
+  while (replicaSet.length < REPLICAS_MAX && installation.replicaSets[first + replicaSet.length] != 0) {
+    replicaSet.replicas[replicaSet.length] = {peerOf_[installation.replicaSets[first + replicaSet.length]],
+                                              installation.roles[first + replicaSet.length]};
+    replicaSet.length++;
   }
-  return row;
+  return replicaSet;
 }
 
 // What a slot's new row means for this node.
-SlotArrival Installer::arrivalOf(const Installation& installation, const Row& old, const Row& row) const {
-  const int rank = row.rankOf(THIS_NODE);
+SlotArrival Installer::arrivalOf(const Installation& installation, const ReplicaSet& old,
+                                 const ReplicaSet& replicaSet) const {
+  const int rank = replicaSet.rankOf(THIS_NODE);
   SlotArrival arrival;
   arrival.epoch = installation.epoch;
-  arrival.leader = leaderOf(view_, row);
+  arrival.leader = leaderOf(view_, replicaSet);
   arrival.isLeader = arrival.leader == view_.nodeNumber;
-  arrival.isCopy = !arrival.isLeader && rank >= 0 && roleOf(row.entries[rank].role) != RowRole::AWAY;
+  arrival.isCopy = !arrival.isLeader && rank >= 0 && roleOf(replicaSet.replicas[rank].role) != ReplicaRole::AWAY;
   arrival.isFounding = installation.isFounding;
-  arrival.isAlone = installation.rf == 1 && isAloneIn(row);
-  arrival.hasLostCopy = losesCopy(old, row);
-  arrival.wasBypassed = wasBypassed(old, row);
+  arrival.isAlone = installation.rf == 1 && isAloneIn(replicaSet);
+  arrival.hasLostCopy = losesCopy(old, replicaSet);
+  arrival.wasBypassed = wasBypassed(old, replicaSet);
   return arrival;
 }
 
 void Installer::installSlot(const Installation& installation, uint16_t slot) {
   SlotMoment before = momentOf(view_, slot);
   if (before.epoch >= installation.epoch) return;  // installed already by a process that died before it had finished
-  const Row old = view_.rowCopy(slot);
-  const uint32_t leader = old.entries[0].peer;
+  const ReplicaSet old = view_.replicaSetCopy(slot);
+  const uint32_t leader = old.replicas[0].peer;
   const bool isProven = leader < PEERS_MAX && view_.peers[leader].provenEpoch.load() == before.epoch;
   if (isCopy(before.state) && isProven) before.flags = static_cast<uint8_t>(before.flags & ~SlotFlag::UNPROVEN);
-  Row row = rowOf(installation, slot);
-  keepLeader(view_, &row, old, before, isContiguous(before, installation.epoch));
-  const SlotArrival arrival = arrivalOf(installation, old, row);
-  const bool isHanded = wasHandedUnnoticed(view_, old, row, before, arrival);
+  ReplicaSet replicaSet = replicaSetOf(installation, slot);
+  keepLeader(view_, &replicaSet, old, before, isContiguous(before, installation.epoch));
+  const SlotArrival arrival = arrivalOf(installation, old, replicaSet);
+  const bool isHanded = wasHandedUnnoticed(view_, old, replicaSet, before, arrival);
   const SlotMoment after = afterInstall(isHanded ? afterYield(before, arrival.leader, 0) : before, arrival);
   assertInstalled(before, after, arrival);
-  noteReign(&row, before, after, old);
-  noteCoverage(slot, before, after, row);
+  noteReign(&replicaSet, before, after, old);
+  noteCoverage(slot, before, after, replicaSet);
   if (isLeaving_) noteLeaving(slot, before);
-  if (isLed(after.state)) goOnAbove(slot, row.heldUntilMs);
-  beginRow(view_, slot, row);
-  noteCopies(slot, before, after, old, row);
+  if (isLed(after.state)) goOnAbove(slot, replicaSet.heldUntilMs);
+  beginReplicaSet(view_, slot, replicaSet);
+  noteCopies(slot, before, after, old, replicaSet);
   setMoment(view_, slot, after);
 }
 
 // Notes who led the slot before, and up to which moment this node has that leader's writes. That is the leader's last
 // watermark: later ones say nothing about slots that it no longer leads.
-void Installer::noteReign(Row* row, const SlotMoment& before, const SlotMoment& after, const Row& old) const {
+void Installer::noteReign(ReplicaSet* replicaSet, const SlotMoment& before, const SlotMoment& after,
+                          const ReplicaSet& old) const {
   // The target of an unanswered hand-over may have led, and no watermark says which of its writes this node has.
   if (!isContiguous(before, after.epoch) || isGiven(before)) return;
   if (before.leader == after.leader) {
-    row->leaderBefore = old.leaderBefore;
-    row->heldUntilMs = old.heldUntilMs;
+    replicaSet->leaderBefore = old.leaderBefore;
+    replicaSet->heldUntilMs = old.heldUntilMs;
     return;
   }
-  row->leaderBefore = before.leader;
+  replicaSet->leaderBefore = before.leader;
   const uint32_t leader = Peers(view_).find(before.leader);
-  if (before.state == SlotState::PRIMARY) row->heldUntilMs = SINCE_NOTHING;
+  if (before.state == SlotState::PRIMARY) replicaSet->heldUntilMs = SINCE_NOTHING;
   if (before.state == SlotState::REPLICA && leader != NO_PEER)
-    row->heldUntilMs = watermarkOf(view_, old) & SINCE_NOTHING;
+    replicaSet->heldUntilMs = watermarkOf(view_, old) & SINCE_NOTHING;
 }
 
-void Installer::noteCoverage(uint16_t slot, const SlotMoment& before, const SlotMoment& after, const Row& row) const {
+void Installer::noteCoverage(uint16_t slot, const SlotMoment& before, const SlotMoment& after,
+                             const ReplicaSet& replicaSet) const {
   // An empty node that has nobody to ask has forgotten all earlier deletes, so other nodes' left-overs are stale.
-  if (isReplacement_ && before.epoch == 0 && isAloneIn(row)) Coverage(view_).raiseFloor(slot, after.epoch);
+  if (isReplacement_ && before.epoch == 0 && isAloneIn(replicaSet)) Coverage(view_).raiseFloor(slot, after.epoch);
   // The state may be older than the table.
   cover(view_, slot, before);
   SlotCoverage* coverage = Coverage(view_).find(slot);
@@ -513,42 +526,42 @@ void Installer::goOnAbove(uint16_t slot, uint64_t heldUntilMs) const {
 // was in sync with the old one knows that the old one is in sync too, unless its incarnation has changed. It marks
 // every other replica for a full resync. A replica keeps the bits of its leader, in which meet() records a new
 // incarnation, and after a hand-over those of the replicas that were in sync then.
-void Installer::noteCopies(uint16_t slot, const SlotMoment& before, const SlotMoment& after, const Row& old,
-                           const Row& row) {
+void Installer::noteCopies(uint16_t slot, const SlotMoment& before, const SlotMoment& after, const ReplicaSet& old,
+                           const ReplicaSet& replicaSet) {
   Peers peers(view_);
-  const bool isGapless = isContiguous(before, after.epoch);
-  const bool keepsBooks = isGapless && isLed(before.state) && isLed(after.state);
+  const bool isConsecutive = isContiguous(before, after.epoch);
+  const bool keepsBooks = isConsecutive && isLed(before.state) && isLed(after.state);
   const bool isFounded = after.state == SlotState::PRIMARY && before.epoch == 0;
   const bool mayStay = isLed(after.state) || (after.flags & SlotFlag::HANDED) != 0;
-  eachPeer(old, [&](uint32_t peer, const RowEntry& entry) {
-    const uint16_t node = view_.nodeOf(entry);
-    const bool isLeaderStill = isGapless && node == before.leader && node == after.leader;
-    const bool stays = (mayStay && row.rankOf(peer) >= 0) || isLeaderStill;
+  eachPeer(old, [&](uint32_t peer, const Replica& replica) {
+    const uint16_t node = view_.nodeOf(replica);
+    const bool isLeaderStill = isConsecutive && node == before.leader && node == after.leader;
+    const bool stays = (mayStay && replicaSet.rankOf(peer) >= 0) || isLeaderStill;
     if (!stays) peers.forget(slot, peer);
   });
   if (!isLed(after.state)) return;
-  eachPeer(row, [&](uint32_t peer, const RowEntry& entry) {
+  eachPeer(replicaSet, [&](uint32_t peer, const Replica& replica) {
     PeerSlots& slots = peers.slotsOf(slot, peer);
     const uint32_t bit = peers.bitOf(slot);
     if (keepsBooks && old.rankOf(peer) >= 0) {
-      if (roleOf(entry.role) != RowRole::AWAY) return;
+      if (roleOf(replica.role) != ReplicaRole::AWAY) return;
       clearBits(&slots.synced, bit);
       clearBits(&slots.told, bit);
       return;
     }
     const bool hasLost = (slots.whole & bit) != 0;
     peers.forget(slot, peer);
-    const bool wasReplica = isGapless && before.state == SlotState::REPLICA;
-    const bool isOldLeader = wasReplica && view_.nodeOf(entry) == before.leader;
+    const bool wasReplica = isConsecutive && before.state == SlotState::REPLICA;
+    const bool isOldLeader = wasReplica && view_.nodeOf(replica) == before.leader;
     const bool lacksNothing = isFounded || (isOldLeader && !hasLost);
     if (!lacksNothing) peers.beginWhole(slot, peer);
     // This node may have led in the epochs that it missed, and may have declared this replica in sync then.
-    if (!isFounded && !isGapless) setBits(&slots.told, bit);
+    if (!isFounded && !isConsecutive) setBits(&slots.told, bit);
   });
 }
 
 void Installer::resume(bool isWhole) {
-  const InstallLock lock(view_, place_);
+  const InstallLock lock(view_, workerIndex_);
   for (uint32_t i = 0; i < view_.geometry.segments; i++) {
     const Hold hold(locker_, &view_.segments[i]);
     for (uint32_t j = 0; j < view_.geometry.slotsPerSegment; j++) {
@@ -570,15 +583,15 @@ void Installer::resumeSlot(uint16_t slot, bool isWhole) {
   const SlotMoment after = afterResume(momentOf(view_, slot), isWhole, view_.isOnlyCopy(slot));
   setMoment(view_, slot, after);
   Peers peers(view_);
-  Row& row = view_.row(slot);
-  if (!isWhole) row.heldUntilMs = 0;
-  eachPeer(row, [&](uint32_t peer, const RowEntry& entry) {
+  ReplicaSet& replicaSet = view_.replicaSet(slot);
+  if (!isWhole) replicaSet.heldUntilMs = 0;
+  eachPeer(replicaSet, [&](uint32_t peer, const Replica& replica) {
     peers.unsend(view_.segmentOf(slot), peer);
     if (!isLed(after.state)) return peers.forget(slot, peer);
     if (!isWhole) peers.missWhole(slot, peer);
     PeerSlots& slots = peers.slotsOf(slot, peer);
     clearBits(&slots.synced, peers.bitOf(slot));
-    if (roleOf(entry.role) != RowRole::AWAY) setBits(&slots.told, peers.bitOf(slot));
+    if (roleOf(replica.role) != ReplicaRole::AWAY) setBits(&slots.told, peers.bitOf(slot));
   });
 }
 

@@ -22,7 +22,8 @@ namespace henge {
 // The lock for installing epochs, and for adding and removing peers in their table.
 class InstallLock : WordLock {
  public:
-  InstallLock(View& view, uint32_t place) : WordLock(view, &view.header->installLock, Locker(view, place).word()) {}
+  InstallLock(View& view, uint32_t workerIndex)
+      : WordLock(view, &view.header->installLock, Locker(view, workerIndex).word()) {}
 };
 
 // The items that a node loses in one installation because it was given up, and those that it keeps (standing.h).
@@ -33,7 +34,7 @@ struct Forfeit {
 
 class Installer {
  public:
-  Installer(View& view, uint32_t place) : view_(view), locker_(view, place), place_(place) {}
+  Installer(View& view, uint32_t workerIndex) : view_(view), locker_(view, workerIndex), workerIndex_(workerIndex) {}
 
   // False: this epoch or a newer one is installed already.
   bool install(const Installation& installation);
@@ -54,19 +55,22 @@ class Installer {
   template <typename Allocate>
   void evictUntil(Allocate allocate);
   bool freeUnused();
-  Row rowOf(const Installation& installation, uint16_t slot) const;
-  SlotArrival arrivalOf(const Installation& installation, const Row& old, const Row& row) const;
+  ReplicaSet replicaSetOf(const Installation& installation, uint16_t slot) const;
+  SlotArrival arrivalOf(const Installation& installation, const ReplicaSet& old, const ReplicaSet& replicaSet) const;
   void reviewPeers();
   void installSlot(const Installation& installation, uint16_t slot);
-  void noteReign(Row* row, const SlotMoment& before, const SlotMoment& after, const Row& old) const;
-  void noteCoverage(uint16_t slot, const SlotMoment& before, const SlotMoment& after, const Row& row) const;
+  void noteReign(ReplicaSet* replicaSet, const SlotMoment& before, const SlotMoment& after,
+                 const ReplicaSet& old) const;
+  void noteCoverage(uint16_t slot, const SlotMoment& before, const SlotMoment& after,
+                    const ReplicaSet& replicaSet) const;
   void goOnAbove(uint16_t slot, uint64_t heldUntilMs) const;
-  void noteCopies(uint16_t slot, const SlotMoment& before, const SlotMoment& after, const Row& old, const Row& row);
+  void noteCopies(uint16_t slot, const SlotMoment& before, const SlotMoment& after, const ReplicaSet& old,
+                  const ReplicaSet& replicaSet);
   void resumeSlot(uint16_t slot, bool isWhole);
 
   View& view_;
   Locker locker_;
-  uint32_t place_;
+  uint32_t workerIndex_;
   Forfeit forfeit_;
   bool isLeaving_ = false;         // this is the first epoch that names the node in no row
   bool mayKeep_ = false;           // the exception for one copy applies
@@ -84,7 +88,7 @@ inline bool install(Memory& memory, const Installation& installation) {
 inline void resume(Memory& memory, bool isWhole) { Installer(memory.view(), 0).resume(isWhole); }
 
 // Moves the entry of this rank to the leader's place; the others keep their order.
-void putFirst(Row* row, uint32_t rank);
+void putFirst(ReplicaSet* replicaSet, uint32_t rank);
 // Read and change a slot's state as one. The caller holds the segment's lock.
 SlotMoment momentOf(const View& view, uint16_t slot);
 void setMoment(const View& view, uint16_t slot, const SlotMoment& moment);
@@ -92,6 +96,6 @@ void changeFlags(const View& view, uint16_t slot, uint8_t cleared, uint8_t set);
 // Changes a slot's row; the caller then sets its state. If the process dies in between, a new row must not stand beside
 // an old state. So the slot has state NONE and epoch 0 meanwhile: the next process to install finds a gap, and trusts
 // nothing of it.
-void beginRow(const View& view, uint16_t slot, const Row& row);
+void beginReplicaSet(const View& view, uint16_t slot, const ReplicaSet& replicaSet);
 
 }  // namespace henge

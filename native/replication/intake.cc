@@ -33,7 +33,7 @@ Applied Intake::accept(Item item, const Arrival& arrival) {
   if (!copies_.slots.isStorable(item.version)) return Applied::NO_MEMORY;
   if (arrival.sender != 0 && item.expiresAt != 0) {
     const bool isDelete =
-        item.kind == protocol::ItemKind::TOMBSTONE && isOfDelete(item.version, item.expiresAt, store_.chunkMs());
+        item.kind == protocol::ItemKind::TOMBSTONE && isOfDelete(item.version, item.expiresAt, store_.cachedNowMs());
     item.expiresAt = copies_.peers.inOwnTime(item.expiresAt, arrival.sender);
     // The version stays in the sender's time, and isOfDelete() must still know a delete.
     if (isDelete) item.expiresAt = std::max(item.expiresAt, (item.version.time >> 16) + DELETE_LIFE_MS_MIN);
@@ -94,11 +94,11 @@ void Intake::forgetOlder(Index* index, const Entry& entry, const KeyPlace& place
 
 // The tombstone of a fill lease says that the leader has lost an item which this node may still have.
 void Intake::noteTombstone(const Item& tombstone, const Entry& entry, const KeyPlace& place) {
-  const uint64_t atMs = writtenAtMs(tombstone.version, store_.chunkMs());
+  const uint64_t atMs = writtenAtMs(tombstone.version, store_.cachedNowMs());
   if (isOfDelete(tombstone.version, tombstone.expiresAt, atMs)) return store_.noteDelete(place.hash, atMs);
   if (!entry.exists() || Record(view_, entry.offset()).kind() != RecordKind::ITEM) return;
   const Record item(view_, entry.offset());
-  if (store_.isCleared(item)) return store_.noteDelete(place.hash, store_.chunkMs());
+  if (store_.isCleared(item)) return store_.noteDelete(place.hash, store_.cachedNowMs());
   store_.side().noteRemoval(place.hash, item.isExpired(atMs) ? Removal{Cause::EXPIRED, item.expiresAt(), 0}
                                                              : Removal{Cause::EVICTED, atMs, item.expiresAt()});
 }
@@ -181,12 +181,12 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
     Log* log = hasRoom ? writer_.logFor(draft) : nullptr;
     if (log != nullptr) {
       const uint64_t growth = Retention(view_).growthOf(entry, draft);
-      if (growth > 0 && !Protection(view_, store_.place()).admitsGranted(growth, item.key)) {
+      if (growth > 0 && !Protection(view_, store_.workerIndex()).admitsGranted(growth, item.key)) {
         draft.isProtected = false;
         view_.header->protectionsLost.fetch_add(1, std::memory_order_relaxed);
       }
       uint64_t& clock = index.segment().clock;
-      const uint64_t atMs = writtenAtMs(item.version, store_.chunkMs());
+      const uint64_t atMs = writtenAtMs(item.version, store_.cachedNowMs());
       clock = std::max({clock, item.version.time, atMs << 16});
       copies_.links.notePassedOn(place.slot, arrival.sender, atMs);
       if (isTombstone) noteTombstone(item, entry, place);
@@ -197,7 +197,7 @@ Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arri
     // The item counts as evicted at once: its ghost keeps older versions out.
     if (arrival.isMerge && !hasRoom) forgetOlder(&index, entry, place, item.version);
     if (!hasRoom && !isTombstone)
-      store_.side().noteRemoval(place.hash, {Cause::EVICTED, store_.chunkMs(), item.expiresAt});
+      store_.side().noteRemoval(place.hash, {Cause::EVICTED, store_.cachedNowMs(), item.expiresAt});
     if (!hasRoom) break;
     bytes = Record::sizeOf(view_, draft);
   }
@@ -210,7 +210,7 @@ bool Intake::noteUse(const Use& use) {
   const Heat heat = view_.learner->carried(use.heat);
   const Guard guard(store_.locker(), &view_.segments[number]);
   if (!guard.holds()) return false;
-  const Entry entry = Index(view_, number, store_.place()).findLiveHash(use.hash, use.slot);
+  const Entry entry = Index(view_, number, store_.workerIndex()).findLiveHash(use.hash, use.slot);
   if (!entry.exists()) return view_.learner->score(heat, use.bytes) > view_.learner->threshold();
   Retention(view_).noteRead(Record(view_, entry.offset()), heat);
   return false;

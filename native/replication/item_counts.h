@@ -21,7 +21,7 @@ inline std::string countItems(Store& store, std::string_view groups, uint32_t fi
     Segment* segment = &view.segments[number];
     const Hold hold(store.locker(), segment);
     if (segment->items == 0) continue;
-    const Index index(view, number, store.place());
+    const Index index(view, number, store.workerIndex());
     // Each segment begins at another bucket, so indexes that are shorter than a step are sampled fairly too.
     for (uint64_t at = number % step; at < segment->buckets; at += step) {
       const Bucket* bucket = index.bucket(static_cast<uint32_t>(at));

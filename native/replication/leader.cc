@@ -52,7 +52,7 @@ void Leader::linkDown(int32_t connection) {
   if (found == nullptr) return;
   const std::unique_ptr<Link> link = std::move(links_[static_cast<size_t>(found->handle())]);
   copies_.links.close(link->handle());
-  for (const OwnRequest& own : link->own()) answers_.push_back({connection, own.id, LinkAnswer::LOST, "", ""});
+  for (const OwnRequest& own : link->own()) replies_.push_back({connection, own.id, LinkReply::LOST, "", ""});
   for (const UnderWay& request : link->queue()) vote(link->handle(), request.ticket, false);
 }
 
@@ -105,7 +105,7 @@ bool Leader::hear(int32_t connection, const Reply& reply) {
     if (request->handOverEpoch != 0 && statusOf(reply) == Status::OK) {
       copies_.handOver.yield(link->node(), request->handOverEpoch, reply.value);
     }
-    answers_.push_back({connection, reply.id, reply.status, std::string(reply.extras), std::string(reply.value)});
+    replies_.push_back({connection, reply.id, reply.status, std::string(reply.extras), std::string(reply.value)});
     weigh(*link);
     return true;
   }
@@ -173,7 +173,7 @@ bool Leader::ask(Link& link, const Pending& pending) {
 }
 
 void Leader::sendQuery(Link& link, const Pending& pending) {
-  const Question question{copies_.slots.installedEpoch(), pending.slot, pending.answer.version, pending.key};
+  const Question question{copies_.slots.installedEpoch(), pending.slot, pending.result.version, pending.key};
   tellMarks(link);
   begin(link, pending.ticket, UnderWay::Kind::QUERY,
         [&](uint32_t id) { return outlet_.sendQuery(link.connection(), id, question); });
@@ -186,7 +186,7 @@ bool Leader::sendItem(Link& link, const Pending& pending) {
   store_.prepare(&operation, 1);
   Written written;
   const KeyPlace place{operation.hash, operation.slot};
-  if (!collector_.describe(place, link.handle(), &written, pending.answer.version)) return false;
+  if (!collector_.describe(place, link.handle(), &written, pending.result.version)) return false;
   sendTo(link, written, pending.ticket);
   return true;
 }
@@ -228,11 +228,11 @@ void Leader::countVotes(Operation* operation) const {
 bool Leader::crowdsLinks(int32_t connection, uint16_t slot, uint32_t acksNeeded) const {
   const Share share = pendings_.shareOf(connection);
   if (share.writes == 0) return false;
-  uint8_t voters[ROW_MAX];
+  uint8_t voters[REPLICAS_MAX];
   const uint32_t count = copies_.links.votersUp(slot, voters);
   const auto hasRoom = [&](uint8_t link) {
     return share.writes < copies_.links.room(link) &&
-           share.sentBytes + links_[link]->unansweredBytes() < Link::UNANSWERED_BYTES_MAX;
+           share.sentBytes + links_[link]->outstandingBytes() < Link::OUTSTANDING_BYTES_MAX;
   };
   // With too few voters the write is refused for that reason.
   return count >= acksNeeded && std::count_if(voters, voters + count, hasRoom) < acksNeeded;
@@ -240,7 +240,7 @@ bool Leader::crowdsLinks(int32_t connection, uint16_t slot, uint32_t acksNeeded)
 
 void Leader::write(Pending pending, const Written& written) {
   pending.sentBytes = written.key.size() + written.value.size();
-  pending.answer.version = written.version;
+  pending.result.version = written.version;
   for (uint8_t i = 0; i < written.linkCount; i++) {
     if ((written.voters >> i & 1) != 0) pending.asked.set(written.links[i]);
   }
@@ -280,7 +280,7 @@ void Leader::sendTo(Link& link, const Written& written, uint64_t ticket) {
 // rule 13).
 void Leader::sendUses() {
   for (const Use& use : store_.uses()) {
-    uint8_t links[ROW_MAX];
+    uint8_t links[REPLICAS_MAX];
     const uint32_t count = copies_.slots.leads(use.slot) ? copies_.links.votersUp(use.slot, links) : 0;
     for (uint32_t i = 0; i < count; i++) appendUse(&links_[links[i]]->uses(), use);
   }
@@ -304,12 +304,13 @@ void Leader::sendMissing(Link& link, std::string_view uses) {
 
 void Leader::read(Pending pending) {
   pending.kind = Pending::Kind::READ;
-  pending.outstanding = pending.answer.rowLinkCount;
+  pending.outstanding = pending.result.replicaLinkCount;
   pending.rounds++;
   pending.marksTold = store_.clears().newest();
   const uint64_t ticket = pendings_.open(std::move(pending));
   const Pending* opened = pendings_.find(ticket);
-  for (uint8_t i = 0; i < opened->answer.rowLinkCount; i++) sendQuery(*links_[opened->answer.rowLinks[i]], *opened);
+  for (uint8_t i = 0; i < opened->result.replicaLinkCount; i++)
+    sendQuery(*links_[opened->result.replicaLinks[i]], *opened);
   if (opened->outstanding < opened->needed) fail(*opened);
 }
 
@@ -399,7 +400,7 @@ bool Leader::askOthersFor(uint64_t ticket) {
 }
 
 void Leader::askVoters(Pending* pending) {
-  uint8_t links[ROW_MAX];
+  uint8_t links[REPLICAS_MAX];
   const uint32_t count = copies_.links.votersUp(pending->slot, links);
   for (uint32_t i = 0; i < count; i++) {
     const bool isNew = !pending->asked.test(links[i]) && !pending->acknowledged.test(links[i]);
@@ -410,11 +411,11 @@ void Leader::askVoters(Pending* pending) {
 // Sends a write with too few voters to the replicas that may vote after the slot's hand-over. The hand-over does not
 // wait for a stand-in's catch-up, and afterwards this node can send nothing (docs/internals/replication.md, rule 25).
 void Leader::askAhead(Pending* pending) {
-  const Row row = store_.view().rowCopy(pending->slot);
-  if ((row.entries[0].role & RowMark::FORMER) == 0) return;
+  const ReplicaSet replicaSet = store_.view().replicaSetCopy(pending->slot);
+  if ((replicaSet.replicas[0].role & ReplicaMark::FORMER) == 0) return;
   const auto known = pending->asked | pending->acknowledged | pending->askedAhead | pending->acknowledgedAhead;
-  eachPeer(row, [&](uint32_t peer, const RowEntry& entry) {
-    if (known.test(peer) || links_[peer] == nullptr || roleOf(entry.role) == RowRole::AWAY) return;
+  eachPeer(replicaSet, [&](uint32_t peer, const Replica& replica) {
+    if (known.test(peer) || links_[peer] == nullptr || roleOf(replica.role) == ReplicaRole::AWAY) return;
     if (ask(*links_[peer], *pending)) pending->askedAhead.set(peer);
   });
 }

@@ -77,12 +77,12 @@ class Leader {
   uint32_t beginOwn(int32_t connection, size_t bytes, uint32_t handOverEpoch);
   // Ends such a request, whose answer the caller has taken itself.
   void endOwn(int32_t connection, uint32_t id);
-  size_t unansweredBytes(int32_t connection) {
+  size_t outstandingBytes(int32_t connection) {
     const Link* link = linkOf(connection);
-    return link == nullptr ? 0 : link->unansweredBytes();
+    return link == nullptr ? 0 : link->outstandingBytes();
   }
-  std::vector<LinkAnswer> takeAnswers() { return std::exchange(answers_, {}); }
-  bool hasAnswers() const { return !answers_.empty(); }
+  std::vector<LinkReply> takeReplies() { return std::exchange(replies_, {}); }
+  bool hasReplies() const { return !replies_.empty(); }
   // Takes an answer that came on a link. False: it answers no request under way. HOT: once for each chunk of writes.
   bool hear(int32_t connection, const Reply& reply);
   // The newest epoch that answers have named since the last call, if it is not installed here; else 0.
@@ -165,7 +165,7 @@ class Leader {
   Verdicts& verdicts_;
   Isolation isolation_{store_.view(), clearing_};
   std::array<std::unique_ptr<Link>, PEERS_MAX> links_;  // by the link's handle
-  std::vector<LinkAnswer> answers_;
+  std::vector<LinkReply> replies_;
   PendingTable pendings_;
   bool mustAskOthers_ = false;  // a pending write may have been sent to too few replicas
   uint64_t askAgainAtMs_ = 0;

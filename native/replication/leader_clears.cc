@@ -47,7 +47,7 @@ std::optional<Status> Leader::clear(const ClearScope& scope, uint8_t level, cons
   pending.asker = asker;
   pending.key = scope.prefix;
   pending.round = {ClearRound::Kind::CHECK, holders->epoch, 0, 0, {{}, scope.spares}};
-  pending.answer.number = *isEverywhere ? protocol::Horizon::ALL_MARKED : protocol::Horizon::SOME_MARKED;
+  pending.result.number = *isEverywhere ? protocol::Horizon::ALL_MARKED : protocol::Horizon::SOME_MARKED;
   const uint64_t ticket = pendings_.open(std::move(pending));
   const std::optional<Status> status = runRounds(pendings_.find(ticket));
   if (status) pendings_.close(ticket);

@@ -51,7 +51,7 @@ class LinkOutlet {
 };
 
 // An answer to a request of JavaScript. Owns its bytes.
-struct LinkAnswer {
+struct LinkReply {
   static constexpr uint8_t LOST = 0xff;  // a status: the link ended before the answer came
 
   int32_t connection;
@@ -79,7 +79,7 @@ struct UnderWay {
 class Link {
  public:
   // With this many unanswered bytes a link is full, and writes are marked as missed instead of sent.
-  static constexpr size_t UNANSWERED_BYTES_MAX = 16 * 1024 * 1024;
+  static constexpr size_t OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024;
   // Limit of JavaScript's requests under way. Ordinary traffic has some dozens.
   static constexpr size_t OWN_REQUESTS_MAX = 1024;
 
@@ -100,13 +100,13 @@ class Link {
   }
   void began(const UnderWay& request) {
     queue_.push_back(request);
-    unansweredBytes_ += request.bytes;
+    outstandingBytes_ += request.bytes;
   }
   void beganOwn(const OwnRequest& request) {
     own_.push_back(request);
-    unansweredBytes_ += request.bytes;
+    outstandingBytes_ += request.bytes;
   }
-  size_t unansweredBytes() const { return unansweredBytes_; }
+  size_t outstandingBytes() const { return outstandingBytes_; }
   bool mayBeginOwn() const { return own_.size() < OWN_REQUESTS_MAX; }
 
   // Takes JavaScript's request with this id off the list, if there is one.
@@ -114,7 +114,7 @@ class Link {
     const auto found = std::find_if(own_.begin(), own_.end(), [id](const OwnRequest& one) { return one.id == id; });
     if (found == own_.end()) return std::nullopt;
     const OwnRequest request = *found;
-    unansweredBytes_ -= request.bytes;
+    outstandingBytes_ -= request.bytes;
     own_.erase(found);
     return request;
   }
@@ -124,7 +124,7 @@ class Link {
     if (queue_.empty() || static_cast<int32_t>(queue_.front().id - id) > 0) return std::nullopt;
     const UnderWay oldest = queue_.front();
     queue_.pop_front();
-    unansweredBytes_ -= oldest.bytes;
+    outstandingBytes_ -= oldest.bytes;
     return oldest;
   }
 
@@ -136,7 +136,7 @@ class Link {
   std::string& uses() { return uses_; }
 
   // Whether the link is full. One that `wasFull` stays full until half of its budget is free, so that it does not flap.
-  bool isFull(bool wasFull) const { return unansweredBytes_ >= UNANSWERED_BYTES_MAX / (wasFull ? 2 : 1); }
+  bool isFull(bool wasFull) const { return outstandingBytes_ >= OUTSTANDING_BYTES_MAX / (wasFull ? 2 : 1); }
 
  private:
   const int32_t connection_;
@@ -145,7 +145,7 @@ class Link {
   const uint32_t features_;
   MarksTold marksTold_;
   uint32_t lastId_ = 0;
-  size_t unansweredBytes_ = 0;
+  size_t outstandingBytes_ = 0;
   std::deque<UnderWay> queue_;
   std::vector<OwnRequest> own_;
   std::string uses_;

@@ -13,9 +13,9 @@ namespace {
 bool needsOldWatermark(const View& view, uint32_t peer) {
   for (uint32_t slot = 0; slot < view.slotCount(); slot++) {
     if (static_cast<SlotState>(view.slots[slot].state) != SlotState::REPLICA) continue;
-    const Row& row = view.row(static_cast<uint16_t>(slot));
-    const int rank = row.rankOf(static_cast<uint8_t>(peer));
-    if (rank == 0 ? (view.slots[slot].flags & SlotFlag::DETACHED) != 0 : isGoal(row, rank)) return true;
+    const ReplicaSet& replicaSet = view.replicaSet(static_cast<uint16_t>(slot));
+    const int rank = replicaSet.rankOf(static_cast<uint8_t>(peer));
+    if (rank == 0 ? (view.slots[slot].flags & SlotFlag::DETACHED) != 0 : isGoal(replicaSet, rank)) return true;
   }
   return false;
 }
@@ -32,7 +32,7 @@ uint64_t PeerStatus::inOwnTime(uint64_t theirMs, uint16_t node) const {
 }
 
 void PeerStatus::heard(uint16_t node, uint64_t incarnation, uint64_t watermarkMs) {
-  const uint32_t found = addPeer(view_, place_, node);
+  const uint32_t found = addPeer(view_, workerIndex_, node);
   if (found == NO_PEER) return;
   Peer& peer = view_.peers[found];
   // First contact: adopt the sender's incarnation.
@@ -53,7 +53,7 @@ void PeerStatus::noteBytes(uint16_t node) {
 }
 
 void PeerStatus::setClockAhead(uint16_t node, int64_t ms) {
-  const uint32_t peer = addPeer(view_, place_, node);
+  const uint32_t peer = addPeer(view_, workerIndex_, node);
   if (peer != NO_PEER) view_.peers[peer].clockAheadMs.store(ms, std::memory_order_relaxed);
 }
 
@@ -72,7 +72,7 @@ bool PeerStatus::knows(uint16_t node, uint64_t incarnation) const {
 // again. Slots that the peer itself leads are marked too: if this node leads them next, it must not consider the peer
 // in sync.
 bool PeerStatus::meet(uint16_t node, uint64_t incarnation) {
-  const uint32_t peer = addPeer(view_, place_, node);
+  const uint32_t peer = addPeer(view_, workerIndex_, node);
   if (peer == NO_PEER) return false;
   std::atomic<uint64_t>& known = view_.peers[peer].incarnation;
   const uint64_t before = known.load(std::memory_order_acquire);
@@ -93,7 +93,7 @@ bool PeerStatus::meet(uint16_t node, uint64_t incarnation) {
 }
 
 void PeerStatus::noteProven(uint16_t leader, uint32_t epoch) {
-  const uint32_t peer = addPeer(view_, place_, leader);
+  const uint32_t peer = addPeer(view_, workerIndex_, leader);
   if (peer != NO_PEER) view_.peers[peer].provenEpoch.store(epoch, std::memory_order_release);
 }
 
@@ -108,10 +108,10 @@ PeerNews PeerStatus::news(uint16_t node) const {
 // the last one into a ring by then.
 uint64_t PeerStatus::watermarkMs(uint16_t node) const {
   uint64_t lowest = nowMs(view_);
-  for (uint32_t i = 1; i < PLACES_MAX; i++) {
-    const Place& place = view_.places[i];
-    if (place.state.load(std::memory_order_acquire) == static_cast<uint32_t>(PlaceState::FREE)) continue;
-    const uint64_t ms = place.stampMs.load(std::memory_order_acquire);
+  for (uint32_t i = 1; i < WORKER_INDEXES_MAX; i++) {
+    const WorkerInfo& worker = view_.workers[i];
+    if (worker.state.load(std::memory_order_acquire) == static_cast<uint32_t>(WorkerState::FREE)) continue;
+    const uint64_t ms = worker.stampMs.load(std::memory_order_acquire);
     if (ms < lowest) lowest = ms;
   }
   return std::min(lowest, owedSinceMs(node));
@@ -147,7 +147,7 @@ void PeerStatus::abandonIfGiven(uint16_t slot, uint32_t peer) {
   const SlotMoment moment = momentOf(view_, slot);
   const int rank = peers_.rankOf(slot, peer);
   if (!isGiven(moment)) return;
-  if (isGoal(view_.row(slot), rank)) changeFlags(view_, slot, 0, SlotFlag::DEPOSED);
+  if (isGoal(view_.replicaSet(slot), rank)) changeFlags(view_, slot, 0, SlotFlag::DEPOSED);
 }
 
 }  // namespace henge

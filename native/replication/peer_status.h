@@ -2,7 +2,7 @@
 #pragma once
 
 #include "../store/rings.h"
-#include "rows.h"
+#include "replica_sets.h"
 
 namespace henge {
 
@@ -19,7 +19,7 @@ inline bool lagsBehind(const View& view, uint32_t peer, uint64_t storeMs) {
 
 class PeerStatus {
  public:
-  PeerStatus(View& view, Locker& locker) : view_(view), locker_(locker), place_(locker.place()) {}
+  PeerStatus(View& view, Locker& locker) : view_(view), locker_(locker), workerIndex_(locker.workerIndex()) {}
   PeerStatus(const PeerStatus&) = delete;
   PeerStatus& operator=(const PeerStatus&) = delete;
 
@@ -54,7 +54,7 @@ class PeerStatus {
 
   View& view_;
   Locker& locker_;
-  uint32_t place_;
+  uint32_t workerIndex_;
   Peers peers_{view_};
   Rings rings_{view_};
 };

@@ -29,7 +29,8 @@ struct Asker;
 class Askers {
  public:
   // `operation` has the request's opcode, flags and key only.
-  virtual void answer(const Asker& asker, const Operation& operation, const Answer& answer, std::string_view value) = 0;
+  virtual void respond(const Asker& asker, const Operation& operation, const OperationResult& result,
+                       std::string_view value) = 0;
 
  protected:
   ~Askers() = default;
@@ -59,7 +60,7 @@ struct Pending {
   protocol::Opcode opcode = protocol::Opcode::NOOP;  // the request
   uint8_t flags = 0;
   std::string key;
-  Answer answer;  // its result, which the asker gets when the request has its votes
+  OperationResult result;  // its result, which the asker gets when the request has its votes
   std::string value;
 
   // WRITE: the first epoch in which this node led the slot without a gap, and the last one that was checked.
@@ -67,7 +68,7 @@ struct Pending {
   uint32_t ledInEpoch = 0;
   size_t sentBytes = 0;    // WRITE: of the key and value that it has put on links
   uint8_t level = 0;       // WRITE
-  bool isCheck = false;    // WRITE: it has changed nothing, and its result rests on the version in `answer`
+  bool isCheck = false;    // WRITE: it has changed nothing, and its result rests on the version in `result`
   bool isLowered = false;  // WRITE: it needs fewer votes than at first, so some replicas that were asked have none
   // WRITE, by link: the write is in flight; the replica has acknowledged it.
   std::bitset<PEERS_MAX> asked;

@@ -21,8 +21,8 @@ void noteIfLone(const View& view, uint16_t slot) {
   const uint32_t epoch = view.slots[slot].epoch;
   if (view.header->loneWriteEpoch.load(std::memory_order_relaxed) >= epoch) return;
   uint32_t replicas = 0;
-  eachPeer(view.row(slot), [&](uint32_t, const RowEntry& entry) {
-    replicas += roleOf(entry.role) != RowRole::AWAY && roleOf(entry.role) != RowRole::RECEIVER;
+  eachPeer(view.replicaSet(slot), [&](uint32_t, const Replica& replica) {
+    replicas += roleOf(replica.role) != ReplicaRole::AWAY && roleOf(replica.role) != ReplicaRole::RECEIVER;
   });
   if (replicas >= std::max(1U, view.header->rf.load() / 2)) return;
   // A new arena's writes would be taken for those of the arena that was lost in the same epoch.
@@ -33,9 +33,9 @@ void noteIfLone(const View& view, uint16_t slot) {
 }  // namespace
 
 int ReplicaLinks::open(uint16_t node) {
-  const uint32_t peer = addPeer(view_, place_, node);
+  const uint32_t peer = addPeer(view_, workerIndex_, node);
   if (peer == NO_PEER || links_[peer].ring >= 0) return -1;
-  const int ring = rings_.claim(place_, locker_.word(), peer);
+  const int ring = rings_.claim(workerIndex_, locker_.word(), peer);
   if (ring < 0) return -1;
   links_[peer] = LinkState{ring, false};
   return static_cast<int>(peer);
@@ -59,7 +59,7 @@ void ReplicaLinks::refuseOldest(int link, bool isDeposed, uint32_t epoch) {
   const auto ring = static_cast<uint32_t>(links_[link].ring);
   if (rings_.used(ring) == 0) return;
   const InFlight frame = rings_.oldest(ring);
-  if (!isDeposed) view_.counters[place_].refusals++;
+  if (!isDeposed) view_.counters[workerIndex_].refusals++;
   {
     const Hold hold(locker_, &view_.segments[view_.segmentOf(frame.slot)]);
     peers_.miss(frame.slot, static_cast<uint32_t>(link), frame.ms);
@@ -78,14 +78,14 @@ bool ReplicaLinks::canSend(uint32_t link) const {
 
 bool ReplicaLinks::hasVote(uint16_t slot, uint32_t peer) const {
   const int rank = peers_.rankOf(slot, peer);
-  return rank >= 0 && isVoter(view_, slot, view_.row(slot).entries[rank].role);
+  return rank >= 0 && isVoter(view_, slot, view_.replicaSet(slot).replicas[rank].role);
 }
 
 uint32_t ReplicaLinks::votersUp(uint16_t slot, uint8_t* links) const {
   uint32_t count = 0;
-  eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry& entry) {
-    const bool isUp = roleOf(entry.role) != RowRole::AWAY && canSend(peer) && count < ROW_MAX - 1;
-    if (isUp && isVoter(view_, slot, entry.role)) links[count++] = entry.peer;
+  eachPeer(view_.replicaSet(slot), [&](uint32_t peer, const Replica& replica) {
+    const bool isUp = roleOf(replica.role) != ReplicaRole::AWAY && canSend(peer) && count < REPLICAS_MAX - 1;
+    if (isUp && isVoter(view_, slot, replica.role)) links[count++] = replica.peer;
   });
   return count;
 }
@@ -108,14 +108,14 @@ void ReplicaLinks::noteWrite(uint16_t slot, uint64_t ms, Written* written) {
   assert(holdsLock(view_, locker_, slot) && "rule 8: a write and the note of its replicas share one lock");
   written->linkCount = 0;
   written->voters = 0;
-  eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry& entry) {
-    const bool isAway = roleOf(entry.role) == RowRole::AWAY;
-    const bool isSent = !isAway && canSend(peer) && written->linkCount < ROW_MAX - 1;
+  eachPeer(view_.replicaSet(slot), [&](uint32_t peer, const Replica& replica) {
+    const bool isAway = roleOf(replica.role) == ReplicaRole::AWAY;
+    const bool isSent = !isAway && canSend(peer) && written->linkCount < REPLICAS_MAX - 1;
     if (isAway) noteIfLone(view_, slot);
     if (!isSent) return peers_.miss(slot, peer, ms);
     rings_.push(static_cast<uint32_t>(links_[peer].ring), slot, ms);
-    if (isVoter(view_, slot, entry.role)) written->voters |= 1u << written->linkCount;
-    written->links[written->linkCount++] = entry.peer;
+    if (isVoter(view_, slot, replica.role)) written->voters |= 1u << written->linkCount;
+    written->links[written->linkCount++] = replica.peer;
   });
 }
 
@@ -128,8 +128,8 @@ void ReplicaLinks::noteSent(int link, uint16_t slot, uint64_t ms) {
 void ReplicaLinks::notePassedOn(uint16_t slot, uint16_t sender, uint64_t ms) {
   if (sender == 0 || !peers_.isLedHere(slot)) return;
   assert(holdsLock(view_, locker_, slot) && "rule 9: a write is marked as missed under the lock that applies it");
-  eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry& entry) {
-    if (view_.nodeOf(entry) != sender) peers_.miss(slot, peer, ms);
+  eachPeer(view_.replicaSet(slot), [&](uint32_t peer, const Replica& replica) {
+    if (view_.nodeOf(replica) != sender) peers_.miss(slot, peer, ms);
   });
 }
 

@@ -4,13 +4,13 @@
 #pragma once
 
 #include "../store/rings.h"
-#include "rows.h"
+#include "replica_sets.h"
 
 namespace henge {
 
 class ReplicaLinks {
  public:
-  ReplicaLinks(View& view, Locker& locker) : view_(view), locker_(locker), place_(locker.place()) {}
+  ReplicaLinks(View& view, Locker& locker) : view_(view), locker_(locker), workerIndex_(locker.workerIndex()) {}
   ReplicaLinks(const ReplicaLinks&) = delete;
   ReplicaLinks& operator=(const ReplicaLinks&) = delete;
 
@@ -35,7 +35,7 @@ class ReplicaLinks {
   // False too while an epoch with another replication factor is being installed, and has not reached the slot.
   bool needsAcks(uint8_t level, uint16_t slot, uint32_t acks) const;
   // Lists the links that can take a frame for this slot now, and whose acknowledgement counts towards a level. `links`
-  // has ROW_MAX - 1 places.
+  // has REPLICAS_MAX - 1 places.
   uint32_t votersUp(uint16_t slot, uint8_t* links) const;
   // Whether the node's acknowledgement counts for this slot now.
   bool hasVote(uint16_t slot, uint32_t peer) const;
@@ -57,7 +57,7 @@ class ReplicaLinks {
 
   View& view_;
   Locker& locker_;
-  uint32_t place_;
+  uint32_t workerIndex_;
   Peers peers_{view_};
   Rings rings_{view_};
   LinkState links_[PEERS_MAX];

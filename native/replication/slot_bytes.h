@@ -63,7 +63,7 @@ class SlotBytes {
   // Keys lie in an index by their hashes, so its first buckets are a fair sample. No result: they are empty.
   std::optional<double> sampledShare(uint32_t segment, std::string_view slots, uint64_t buckets) {
     const Hold hold(store_.locker(), &view_.segments[segment]);
-    const Index index(view_, segment, store_.place());
+    const Index index(view_, segment, store_.workerIndex());
     uint64_t seen = 0;
     uint64_t wanted = 0;
     for (uint32_t number = 0; number < buckets && number < index.segment().buckets; number++) {

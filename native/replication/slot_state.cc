@@ -8,11 +8,11 @@ SlotState whenLeading(const SlotMoment& before, const SlotArrival& arrival) {
   // After this node gave the slot away, the next leader may have led already, and be gone now.
   const bool isFirst = arrival.isFounding && before.epoch == 0;
   const bool ledOrNew = before.leader == 0 || before.leader == arrival.leader;
-  const bool isInDoubt = before.state == SlotState::TAKING_OVER || (before.flags & SlotFlag::POSSIBLE_LOSS) != 0;
+  const bool isInDoubt = before.state == SlotState::FAILING_OVER || (before.flags & SlotFlag::POSSIBLE_LOSS) != 0;
   const bool isOnlyOne = arrival.isAlone && !isGiven(before) && ledOrNew && !isInDoubt;
   if (isFirst || isOnlyOne) return SlotState::PRIMARY;
   const bool leadsOn = before.state == SlotState::PRIMARY && before.leader == arrival.leader && !isGiven(before);
-  return leadsOn && isContiguous(before, arrival.epoch) ? SlotState::PRIMARY : SlotState::TAKING_OVER;
+  return leadsOn && isContiguous(before, arrival.epoch) ? SlotState::PRIMARY : SlotState::FAILING_OVER;
 }
 
 SlotState whenCopy(const SlotMoment& before, const SlotArrival& arrival) {
@@ -28,8 +28,8 @@ SlotState whenCopy(const SlotMoment& before, const SlotArrival& arrival) {
 uint8_t flagsAfter(const SlotMoment& before, const SlotArrival& arrival, SlotState state) {
   constexpr uint8_t PASSING =
       SlotFlag::DEPOSED | SlotFlag::SEALED | SlotFlag::GIVEN | SlotFlag::GOAL_HEARD | SlotFlag::SETTLED;
-  const bool isGapless = isContiguous(before, arrival.epoch);
-  const bool isSameLeader = isGapless && before.leader == arrival.leader;
+  const bool isConsecutive = isContiguous(before, arrival.epoch);
+  const bool isSameLeader = isConsecutive && before.leader == arrival.leader;
   // HANDED refers to the slot's current leader, and lasts as long as that node leads.
   const bool isHanded = before.state != SlotState::PRIMARY && isSameLeader && (before.flags & SlotFlag::HANDED) != 0;
   const uint8_t handed = isHanded ? SlotFlag::HANDED : uint8_t{0};
@@ -43,7 +43,7 @@ uint8_t flagsAfter(const SlotMoment& before, const SlotArrival& arrival, SlotSta
   const bool wasProven = before.state == SlotState::REPLICA && (before.flags & SlotFlag::UNPROVEN) == 0;
   const bool wasInSync = wasProven || ledKnowingAll;
   const uint8_t bypassed = arrival.isLeader && arrival.wasBypassed ? SlotFlag::UNPROVEN : uint8_t{0};
-  if (isGapless && wasInSync) return static_cast<uint8_t>(SlotFlag::DETACHED | handed | bypassed);
+  if (isConsecutive && wasInSync) return static_cast<uint8_t>(SlotFlag::DETACHED | handed | bypassed);
   return isSameLeader ? static_cast<uint8_t>((before.flags & SlotFlag::DETACHED) | handed) : 0;
 }
 
@@ -62,8 +62,8 @@ SlotMoment afterInstall(const SlotMoment& before, const SlotArrival& arrival) {
   } else if (arrival.isCopy) {
     after.state = whenCopy(before, arrival);
   }
-  const bool isGapless = isContiguous(before, arrival.epoch);
-  const bool isSameLeader = isGapless && before.leader == arrival.leader;
+  const bool isConsecutive = isContiguous(before, arrival.epoch);
+  const bool isSameLeader = isConsecutive && before.leader == arrival.leader;
   after.flags = flagsAfter(before, arrival, after.state);
   after.leaderEpoch = isSameLeader ? before.leaderEpoch : arrival.epoch;
   return after;
@@ -80,7 +80,7 @@ SlotMoment afterLoss(const SlotMoment& before, bool isAlone) {
   SlotMoment after = before;
   if (isAlone) return after;
   if (isLed(before.state)) {
-    after.state = SlotState::TAKING_OVER;
+    after.state = SlotState::FAILING_OVER;
     after.flags = static_cast<uint8_t>(before.flags & SlotFlag::DEPOSED);
   } else if (before.state == SlotState::REPLICA) {
     after.state = SlotState::JOINING;
@@ -99,9 +99,9 @@ SlotMoment afterSynced(const SlotMoment& before) {
   return after;
 }
 
-SlotMoment afterTakeOver(const SlotMoment& before, uint8_t flags) {
+SlotMoment afterFailover(const SlotMoment& before, uint8_t flags) {
   SlotMoment after = before;
-  if (before.state != SlotState::TAKING_OVER) return after;
+  if (before.state != SlotState::FAILING_OVER) return after;
   after.state = SlotState::PRIMARY;
   const auto kept = static_cast<uint8_t>(before.flags & SlotFlag::DEPOSED);
   after.flags = static_cast<uint8_t>(kept | (flags & (SlotFlag::POSSIBLE_LOSS | SlotFlag::MERGING)));

@@ -2,12 +2,12 @@
 // 18). Pure functions; the callers hold the segment's lock. The table shows the next state when an epoch is installed,
 // and when a process resumes an arena that may have lost writes:
 //
-//   state        epoch: this node leads      epoch: it has a replica      epoch: no copy       resumed, in doubt
-//   NONE         TAKING_OVER, first PRIMARY  JOINING                      NONE                 NONE
-//   PRIMARY      PRIMARY, gap TAKING_OVER    JOINING                      NONE                 TAKING_OVER
-//   REPLICA      TAKING_OVER                 REPLICA, gap or other JOINING  NONE               JOINING
-//   JOINING      TAKING_OVER                 JOINING                      NONE                 JOINING
-//   TAKING_OVER  TAKING_OVER                 JOINING                      NONE                 TAKING_OVER
+//   state         epoch: this node leads       epoch: it has a replica        epoch: no copy  resumed, in doubt
+//   NONE          FAILING_OVER, first PRIMARY  JOINING                        NONE            NONE
+//   PRIMARY       PRIMARY, gap FAILING_OVER    JOINING                        NONE            FAILING_OVER
+//   REPLICA       FAILING_OVER                 REPLICA, gap or other JOINING  NONE            JOINING
+//   JOINING       FAILING_OVER                 JOINING                        NONE            JOINING
+//   FAILING_OVER  FAILING_OVER                 JOINING                        NONE            FAILING_OVER
 //
 // "gap": the epoch before this one was never installed here, so another node may have led meanwhile. "other": the
 // leader has changed. hand_over.h has the hand-overs within an epoch. In a cluster with one copy (rf 1) the
@@ -52,7 +52,7 @@ SlotMoment afterResume(const SlotMoment& before, bool isWhole, bool isAlone);
 SlotMoment afterLoss(const SlotMoment& before, bool isAlone);
 // The slot's leader has declared this replica in sync.
 SlotMoment afterSynced(const SlotMoment& before);
-SlotMoment afterTakeOver(const SlotMoment& before, uint8_t flags);
+SlotMoment afterFailover(const SlotMoment& before, uint8_t flags);
 // This node, a replica in sync, was given the slot in the middle of an epoch.
 SlotMoment afterAccepted(const SlotMoment& before, uint16_t self);
 // Another node was given the slot, or turned out to lead it. This node is then in sync if it gave the slot away or was

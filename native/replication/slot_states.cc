@@ -8,7 +8,9 @@
 
 namespace henge {
 
-bool SlotStates::install(const Installation& installation) { return Installer(view_, place_).install(installation); }
+bool SlotStates::install(const Installation& installation) {
+  return Installer(view_, workerIndex_).install(installation);
+}
 
 const std::string& SlotStates::slotSets() {
   // Read before the slots: a change that is made meanwhile is found by the next call.
@@ -19,7 +21,7 @@ const std::string& SlotStates::slotSets() {
 }
 
 std::string SlotStates::readSlotSets() const {
-  constexpr uint32_t STATES = static_cast<uint32_t>(SlotState::TAKING_OVER) + 1;
+  constexpr uint32_t STATES = static_cast<uint32_t>(SlotState::FAILING_OVER) + 1;
   constexpr uint32_t FLAGS = 8;
   const auto setBits = static_cast<uint32_t>(noSlots(view_).size() * 8);
   std::string sets((STATES + FLAGS + 2) * setBits / 8, 0);
@@ -38,8 +40,8 @@ std::string SlotStates::readSlotSets() const {
 Reigns SlotStates::reigns() const {
   Reigns reigns;
   for (uint32_t i = 0; i < view_.slotCount(); i++) {
-    const uint16_t leader = view_.row(i).leaderBefore;
-    const auto heldUntilMs = static_cast<double>(view_.row(i).heldUntilMs);
+    const uint16_t leader = view_.replicaSet(i).leaderBefore;
+    const auto heldUntilMs = static_cast<double>(view_.replicaSet(i).heldUntilMs);
     reigns.leaders.append(reinterpret_cast<const char*>(&leader), sizeof leader);
     reigns.heldUntilMs.append(reinterpret_cast<const char*>(&heldUntilMs), sizeof heldUntilMs);
   }
@@ -53,14 +55,14 @@ void SlotStates::detach(uint16_t node) {
   });
 }
 
-void SlotStates::finishTakeOver(uint32_t epoch, std::string_view slots, uint8_t flags) {
+void SlotStates::finishFailover(uint32_t epoch, std::string_view slots, uint8_t flags) {
   const bool isInDoubt = (flags & SlotFlag::POSSIBLE_LOSS) != 0;
   if (isInDoubt) ForgottenKeys(view_).prepare();
   changeSlots(view_, locker_, slots, [&](uint16_t slot) {
     const SlotMoment before = momentOf(view_, slot);
     if (before.epoch != epoch) return;
     if (isInDoubt) ForgottenKeys(view_).begin(slot);
-    setMoment(view_, slot, afterTakeOver(before, flags));
+    setMoment(view_, slot, afterFailover(before, flags));
   });
 }
 
@@ -110,7 +112,7 @@ void SlotStates::setDoubt(uint16_t slot, uint32_t* stored, uint32_t epoch) {
   *stored = epoch;
   setMoment(view_, slot, momentOf(view_, slot));
   // The replicas were neither sent the hidden items nor told that they are in sync.
-  if (epoch == 0) eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry&) { peers.missWhole(slot, peer); });
+  if (epoch == 0) eachPeer(view_.replicaSet(slot), [&](uint32_t peer, const Replica&) { peers.missWhole(slot, peer); });
 }
 
 void SlotStates::raiseFloors(std::string_view slots, uint32_t epoch, bool resyncs) {
@@ -118,7 +120,7 @@ void SlotStates::raiseFloors(std::string_view slots, uint32_t epoch, bool resync
   changeSlots(view_, locker_, slots, [&](uint16_t slot) {
     if (!peers.isLedHere(slot)) return;
     Coverage(view_).raiseFloor(slot, epoch);
-    if (resyncs) eachPeer(view_.row(slot), [&](uint32_t peer, const RowEntry&) { peers.missWhole(slot, peer); });
+    if (resyncs) eachPeer(view_.replicaSet(slot), [&](uint32_t peer, const Replica&) { peers.missWhole(slot, peer); });
   });
 }
 

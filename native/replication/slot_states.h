@@ -2,13 +2,13 @@
 // slot_state.h has the transitions of a single slot.
 #pragma once
 
-#include "rows.h"
+#include "replica_sets.h"
 
 namespace henge {
 
 class SlotStates {
  public:
-  SlotStates(View& view, Locker& locker) : view_(view), locker_(locker), place_(locker.place()) {}
+  SlotStates(View& view, Locker& locker) : view_(view), locker_(locker), workerIndex_(locker.workerIndex()) {}
   SlotStates(const SlotStates&) = delete;
   SlotStates& operator=(const SlotStates&) = delete;
 
@@ -33,8 +33,8 @@ class SlotStates {
   Reigns reigns() const;
   // Clears MERGING, POSSIBLE_LOSS or DEPOSED; ignores other flags.
   void clearFlags(std::string_view slots, uint8_t flags);
-  // Begins to serve the slots that are still TAKING_OVER in this epoch. `flags`: POSSIBLE_LOSS and MERGING.
-  void finishTakeOver(uint32_t epoch, std::string_view slots, uint8_t flags);
+  // Begins to serve the slots that are still FAILING_OVER in this epoch. `flags`: POSSIBLE_LOSS and MERGING.
+  void finishFailover(uint32_t epoch, std::string_view slots, uint8_t flags);
   // Marks this node's replicas of the slots that a silent node leads as DETACHED.
   void detach(uint16_t node);
 
@@ -57,7 +57,7 @@ class SlotStates {
 
   View& view_;
   Locker& locker_;
-  uint32_t place_;
+  uint32_t workerIndex_;
   std::string slotSets_;     // empty before the first slotSets()
   uint64_t slotSetsAt_ = 0;  // the header's slotChanges when they were read
 };

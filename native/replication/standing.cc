@@ -8,14 +8,16 @@ namespace henge {
 
 namespace {
 
-Standing standingOf(uint8_t role) { return roleOf(role) == RowRole::RECEIVER ? Standing::RECEIVER : Standing::MEMBER; }
+Standing standingOf(uint8_t role) {
+  return roleOf(role) == ReplicaRole::RECEIVER ? Standing::RECEIVER : Standing::MEMBER;
+}
 
 }  // namespace
 
 Standing standingIn(const Installation& installation, uint16_t node) {
   Standing standing = Standing::OUTSIDE;
-  for (size_t i = 0; i < installation.rowCount * ROW_MAX && standing != Standing::MEMBER; i++) {
-    if (installation.rows[i] == node) standing = standingOf(installation.roles[i]);
+  for (size_t i = 0; i < installation.replicaSetCount * REPLICAS_MAX && standing != Standing::MEMBER; i++) {
+    if (installation.replicaSets[i] == node) standing = standingOf(installation.roles[i]);
   }
   return standing;
 }
@@ -23,22 +25,22 @@ Standing standingIn(const Installation& installation, uint16_t node) {
 Standing installedStanding(const View& view) {
   Standing standing = Standing::OUTSIDE;
   for (uint32_t slot = 0; slot < view.slotCount() && standing != Standing::MEMBER; slot++) {
-    const Row& row = view.row(slot);
-    const int rank = row.rankOf(THIS_NODE);
-    if (rank >= 0) standing = standingOf(row.entries[rank].role);
+    const ReplicaSet& replicaSet = view.replicaSet(slot);
+    const int rank = replicaSet.rankOf(THIS_NODE);
+    if (rank >= 0) standing = standingOf(replicaSet.replicas[rank].role);
   }
   return standing;
 }
 
 bool isCountedOn(const View& view) {
   for (uint32_t slot = 0; slot < view.slotCount(); slot++) {
-    const Row& row = view.row(slot);
-    const int rank = row.rankOf(THIS_NODE);
+    const ReplicaSet& replicaSet = view.replicaSet(slot);
+    const int rank = replicaSet.rankOf(THIS_NODE);
     if (rank < 0) continue;
-    const uint8_t role = row.entries[rank].role;
-    const bool isChanging = (row.entries[0].role & ~RowMark::ROLE) != 0;
-    const bool stays = !isChanging || (role & RowMark::NEXT) != 0 || roleOf(role) != RowRole::MEMBER;
-    if (isLed(static_cast<SlotState>(view.slots[slot].state)) || (stays && roleOf(role) != RowRole::RECEIVER))
+    const uint8_t role = replicaSet.replicas[rank].role;
+    const bool isChanging = (replicaSet.replicas[0].role & ~ReplicaMark::ROLE) != 0;
+    const bool stays = !isChanging || (role & ReplicaMark::NEXT) != 0 || roleOf(role) != ReplicaRole::MEMBER;
+    if (isLed(static_cast<SlotState>(view.slots[slot].state)) || (stays && roleOf(role) != ReplicaRole::RECEIVER))
       return true;
   }
   return false;
@@ -85,7 +87,7 @@ void LeftOvers::visitEntries(uint32_t segment, uint32_t mask, Visit visit) {
   uint32_t order = 0;
   for (uint64_t rank = 0; mask != 0 && rank < HomeRun::RANKS;) {
     const Hold hold(locker_, &view_.segments[segment]);
-    Index index(view_, segment, locker_.place());
+    Index index(view_, segment, locker_.workerIndex());
     if (index.segment().entries == 0) return;
     if (std::exchange(order, index.segment().order) != index.segment().order) rank = 0;
     const HomeRun run(view_, index, rank, HOMES_PER_LOCK, mask);

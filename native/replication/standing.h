@@ -12,7 +12,7 @@
 
 #include <string>
 
-#include "rows.h"
+#include "replica_sets.h"
 
 namespace henge {
 

@@ -134,7 +134,7 @@ uint64_t WholeSlots::dropInSegment(std::string_view slots, uint32_t segment, uin
   uint32_t mask = 0;
   forEachFree([&](uint16_t slot) {
     changeFlags(view_, slot, UINT8_MAX, 0);
-    view_.row(slot).heldUntilMs = 0;
+    view_.replicaSet(slot).heldUntilMs = 0;
     if (SlotCoverage* coverage = Coverage(view_).find(slot))
       *coverage = {0, view_.slots[slot].epoch, coverage->firstHeldIn, 0};
     mask |= maskOf(view_, slot);
@@ -144,7 +144,7 @@ uint64_t WholeSlots::dropInSegment(std::string_view slots, uint32_t segment, uin
     *leftNs -= REMOVE_NS;
     if (!isFree(place.slot)) return;
     const Record record(view_, entry.offset());
-    if (record.kind() == RecordKind::ITEM && record.isExpired(store_.chunkMs()))
+    if (record.kind() == RecordKind::ITEM && record.isExpired(store_.cachedNowMs()))
       store_.side().noteRemoval(place.hash, {Cause::EXPIRED, record.expiresAt(), 0});
     index.remove(entry);
   };

@@ -42,7 +42,7 @@ void keepOrder() { std::atomic_signal_fence(std::memory_order_seq_cst); }
 }  // namespace
 
 ClearMarks::ClearMarks(View& view, const Locker& locker)
-    : view_(view), state_(view.header->clears), place_(locker.place()), lockWord_(locker.word()) {}
+    : view_(view), state_(view.header->clears), workerIndex_(locker.workerIndex()), lockWord_(locker.word()) {}
 
 uint64_t ClearMarks::extend(uint64_t hash, std::string_view bytes) const {
   const uint64_t point = (view_.seed.first ^ view_.seed.second * 0x9e3779b97f4a7c15ULL) % (PRIME - 256) + 256;
@@ -128,7 +128,7 @@ ClearEntry* ClearMarks::begin() const {
 
 bool ClearMarks::prepare() {
   if (begin() != nullptr) return true;
-  const uint32_t made = Pool(view_).newPage((capacity() + 1) * static_cast<uint32_t>(sizeof(ClearEntry)), place_);
+  const uint32_t made = Pool(view_).newPage((capacity() + 1) * static_cast<uint32_t>(sizeof(ClearEntry)), workerIndex_);
   uint32_t none = 0;
   state_.entries.compare_exchange_strong(none, made);
   return begin() != nullptr;

@@ -109,7 +109,7 @@ class ClearMarks {
 
   View& view_;
   ClearState& state_;
-  const uint32_t place_;
+  const uint32_t workerIndex_;
   const uint32_t lockWord_;
   const LocalKeys* localKeys_ = nullptr;
   Copy copy_;

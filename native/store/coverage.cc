@@ -21,9 +21,9 @@ std::atomic<uint32_t>* pagesOf(const View& view, const std::atomic<uint32_t>& ta
 }
 
 template <typename Entry>
-bool prepareTable(View& view, std::atomic<uint32_t>& table, uint32_t place) {
+bool prepareTable(View& view, std::atomic<uint32_t>& table, uint32_t workerIndex) {
   const auto allocate = [&](std::atomic<uint32_t>& offset, size_t bytes) {
-    if (offset.load() == 0) offset.store(Pool(view).newPage(static_cast<uint32_t>(bytes), place));
+    if (offset.load() == 0) offset.store(Pool(view).newPage(static_cast<uint32_t>(bytes), workerIndex));
     return offset.load() != 0;
   };
   const uint32_t pages = (view.slotCount() + PAGE_SLOTS<Entry> - 1) / PAGE_SLOTS<Entry>;
@@ -43,9 +43,9 @@ Entry* findInTable(const View& view, const std::atomic<uint32_t>& table, uint16_
 
 }  // namespace
 
-bool Coverage::prepare(View& view, uint32_t place) {
-  return prepareTable<SlotCoverage>(view, view.header->coveragePages, place) &&
-         prepareTable<SlotDoubt>(view, view.header->doubtPages, place);
+bool Coverage::prepare(View& view, uint32_t workerIndex) {
+  return prepareTable<SlotCoverage>(view, view.header->coveragePages, workerIndex) &&
+         prepareTable<SlotDoubt>(view, view.header->doubtPages, workerIndex);
 }
 
 SlotCoverage* Coverage::find(uint16_t slot) const {

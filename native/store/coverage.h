@@ -32,7 +32,7 @@ class Coverage {
   explicit Coverage(const View& view) : view_(view) {}
 
   // Allocates the tables, under the lock of installing. False: there is no free memory for all of them.
-  static bool prepare(View& view, uint32_t place);
+  static bool prepare(View& view, uint32_t workerIndex);
   // Null while there is no table.
   SlotCoverage* find(uint16_t slot) const;
   SlotDoubt* findDoubt(uint16_t slot) const;

@@ -22,9 +22,9 @@ void eachPart(uint64_t at, size_t bytes, size_t ringBytes, Copy copy) {
 }  // namespace
 
 void Events::note(uint8_t kind, std::string_view key) {
-  EventRing* ring = &view_.eventRings[place_];
+  EventRing* ring = &view_.eventRings[workerIndex_];
   const size_t size = HEAD_BYTES + key.size();
-  if (ring->events.load() == 0) ring->events.store(Pool(view_).newPage(view_.eventRingBytes, place_));
+  if (ring->events.load() == 0) ring->events.store(Pool(view_).newPage(view_.eventRingBytes, workerIndex_));
   const uint32_t offset = ring->events.load(std::memory_order_relaxed);
   if (size > view_.eventRingBytes || offset == 0) return lose();
   const uint64_t from = ring->ended.load(std::memory_order_relaxed);
@@ -46,19 +46,19 @@ void Events::note(uint8_t kind, std::string_view key) {
 
 // Moves the ring on by more than its size: to every reader it looks as if its events were overwritten.
 void Events::lose() {
-  EventRing* ring = &view_.eventRings[place_];
+  EventRing* ring = &view_.eventRings[workerIndex_];
   const uint64_t to = ring->ended.load(std::memory_order_relaxed) + view_.eventRingBytes + 1;
   ring->begun.store(to, std::memory_order_relaxed);
   advance(ring, to);
 }
 
-// No event is left without a wake-up: the writer stores `ended` and then reads the `toldPlaces` bits, and a reader
+// No event is left without a wake-up: the writer stores `ended` and then reads the `toldWorkers` bits, and a reader
 // clears its bit and then reads `ended`. So either the reader sees this event, or the writer sees that the bit is
 // clear.
 void Events::advance(EventRing* ring, uint64_t to) {
   ring->ended.store(to);
-  const uint32_t asleep = (view_.header->watchingPlaces.load() >> WORKERS << 1) & ~view_.header->toldPlaces.load();
-  if (asleep != 0) sleepers_ |= asleep & ~view_.header->toldPlaces.fetch_or(asleep);
+  const uint32_t asleep = (view_.header->watchingWorkers.load() >> WORKERS << 1) & ~view_.header->toldWorkers.load();
+  if (asleep != 0) sleepers_ |= asleep & ~view_.header->toldWorkers.fetch_or(asleep);
 }
 
 uint32_t Events::takeSleepers() {
@@ -69,23 +69,23 @@ uint32_t Events::takeSleepers() {
 
 void Events::watch(bool isWatching) {
   if (!isWatching) {
-    view_.header->watchingPlaces.fetch_and(~bitsOf(place_));
+    view_.header->watchingWorkers.fetch_and(~bitsOf(workerIndex_));
     return;
   }
-  view_.header->watchingPlaces.fetch_or(bitsOf(place_));
-  for (uint32_t i = 0; i < PLACES_MAX; i++) read_[i] = view_.eventRings[i].ended.load();
+  view_.header->watchingWorkers.fetch_or(bitsOf(workerIndex_));
+  for (uint32_t i = 0; i < WORKER_INDEXES_MAX; i++) read_[i] = view_.eventRings[i].ended.load();
 }
 
 void Events::narrow(bool isOfNotes) {
-  const uint32_t others = bitsOf(place_) & ALL_PLACES;
-  if (isOfNotes) view_.header->watchingPlaces.fetch_and(~others);
-  else view_.header->watchingPlaces.fetch_or(others);
+  const uint32_t others = bitsOf(workerIndex_) & ALL_WORKERS;
+  if (isOfNotes) view_.header->watchingWorkers.fetch_and(~others);
+  else view_.header->watchingWorkers.fetch_or(others);
 }
 
 bool Events::read(std::string* events) {
-  view_.header->toldPlaces.fetch_and(~bit());
+  view_.header->toldWorkers.fetch_and(~bit());
   bool isWhole = true;
-  for (uint32_t i = 0; i < PLACES_MAX; i++) isWhole &= readRing(view_.eventRings[i], &read_[i], events);
+  for (uint32_t i = 0; i < WORKER_INDEXES_MAX; i++) isWhole &= readRing(view_.eventRings[i], &read_[i], events);
   return isWhole;
 }
 

@@ -26,13 +26,13 @@ constexpr uint8_t EVENT_CLEARED = 0xff;
 
 class Events {
  public:
-  Events(View& view, uint32_t place) : view_(view), place_(place) {}
+  Events(View& view, uint32_t workerIndex) : view_(view), workerIndex_(workerIndex) {}
 
   // HOT: the only cost of events for a write while there are no watchers.
-  bool areWatched() const { return __builtin_expect((watchingPlaces() & ALL_PLACES) != 0, 0); }
+  bool areWatched() const { return __builtin_expect((watchingWorkers() & ALL_WORKERS) != 0, 0); }
   // The same for a write of this key. A watcher of notes alone, the relay, must not slow down other writes.
   bool isWatched(std::string_view key) const {
-    return __builtin_expect(watchingPlaces() != 0, 0) && (areWatched() || reserved::isNote(key));
+    return __builtin_expect(watchingWorkers() != 0, 0) && (areWatched() || reserved::isNote(key));
   }
   void note(uint8_t kind, std::string_view key);
   // Notes a change whose keys cannot be named: all readers are told that they lost events.
@@ -45,27 +45,27 @@ class Events {
   void watch(bool isWatching);
   // While it reads: whether it needs only the events of notes.
   void narrow(bool isOfNotes);
-  // A worker's bits in Header::watchingPlaces. The upper one is for notes, and the lower one for all other keys.
-  static uint32_t bitsOf(uint32_t place) { return (1u | 1u << WORKERS) * (1u << place >> 1); }
+  // A worker's bits in Header::watchingWorkers. The upper one is for notes, and the lower one for all other keys.
+  static uint32_t bitsOf(uint32_t workerIndex) { return (1u | 1u << WORKERS) * (1u << workerIndex >> 1); }
   // Whether a worker has noted something since the last read().
-  bool areWaiting() const { return (view_.header->toldPlaces.load() & bit()) != 0; }
+  bool areWaiting() const { return (view_.header->toldWorkers.load() & bit()) != 0; }
   // Appends what was noted since the last time. False: some events were lost.
   bool read(std::string* events);
 
  private:
-  static constexpr uint32_t WORKERS = PLACES_MAX - 1;  // place 0 is the primary process
-  static constexpr uint32_t ALL_PLACES = (1u << WORKERS) - 1;
+  static constexpr uint32_t WORKERS = WORKER_INDEXES_MAX - 1;  // place 0 is the primary process
+  static constexpr uint32_t ALL_WORKERS = (1u << WORKERS) - 1;
   static_assert(2 * WORKERS <= 32, "each worker has two bits");
 
-  uint32_t watchingPlaces() const { return view_.header->watchingPlaces.load(std::memory_order_relaxed); }
-  uint32_t bit() const { return 1u << place_; }
+  uint32_t watchingWorkers() const { return view_.header->watchingWorkers.load(std::memory_order_relaxed); }
+  uint32_t bit() const { return 1u << workerIndex_; }
   void advance(EventRing* ring, uint64_t to);
   bool readRing(const EventRing& ring, uint64_t* at, std::string* events) const;
 
   View& view_;
-  const uint32_t place_;
+  const uint32_t workerIndex_;
   uint32_t sleepers_ = 0;
-  std::array<uint64_t, PLACES_MAX> read_ = {};  // this reader's position in each ring
+  std::array<uint64_t, WORKER_INDEXES_MAX> read_ = {};  // this reader's position in each ring
 };
 
 }  // namespace henge

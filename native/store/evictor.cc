@@ -41,9 +41,10 @@ bool Evictor::step(uint32_t records, uint64_t nowMs) {
 }
 
 void Evictor::reviewWorkers() {
-  if (view_.regionCount >= PLACES_MAX * REGIONS_PER_WORKER_MIN) return;
+  if (view_.regionCount >= WORKER_INDEXES_MAX * REGIONS_PER_WORKER_MIN) return;
   uint32_t workers = 0;
-  for (uint32_t i = 1; i < PLACES_MAX; i++) workers += view_.places[i].pid.load(std::memory_order_relaxed) != 0;
+  for (uint32_t i = 1; i < WORKER_INDEXES_MAX; i++)
+    workers += view_.workers[i].pid.load(std::memory_order_relaxed) != 0;
   isCramped_ = workers > FEW_WORKERS && view_.regionCount < workers * REGIONS_PER_WORKER_MIN;
   if (isCramped_) kept_.close();
 }
@@ -186,7 +187,7 @@ uint32_t Evictor::cheapestRegion(bool isOfExcess, uint64_t nowMs) {
     if (region == NO_REGION || !pool.isSealed(region)) return;
     const float worth = worthOf(region, isRandom ? &sample : nullptr, nowMs);
     // A region of protected items would be the oldest for as long as they live.
-    if (worth == PINNED && !isRandom) pool.requeue(region, locker_.place());
+    if (worth == PINNED && !isRandom) pool.requeue(region, locker_.workerIndex());
     if (best != NO_REGION && worth >= bestWorth) return;
     best = region;
     bestWorth = worth;
@@ -211,15 +212,15 @@ uint32_t Evictor::cheapestRegion(bool isOfExcess, uint64_t nowMs) {
 }
 
 bool Evictor::chooseVictim(uint64_t nowMs) {
-  if (spare_ == NO_REGION) keepAsSpare(Pool(view_).claim(LOG_KEPT, locker_.place(), 0));
+  if (spare_ == NO_REGION) keepAsSpare(Pool(view_).claim(LOG_KEPT, locker_.workerIndex(), 0));
   reviewWorkers();
   relearnIfDue();
   eligibility_.review(false, nowMs);
   standIn_.review();
   uint32_t region = findVictim(nowMs);
   // Another worker may have chosen the same one a moment ago.
-  for (uint32_t tries = 0; region != NO_REGION && !Pool(view_).beginEviction(region, locker_.place()); tries++) {
-    region = tries < PLACES_MAX ? findVictim(nowMs) : NO_REGION;
+  for (uint32_t tries = 0; region != NO_REGION && !Pool(view_).beginEviction(region, locker_.workerIndex()); tries++) {
+    region = tries < WORKER_INDEXES_MAX ? findVictim(nowMs) : NO_REGION;
   }
   if (region == NO_REGION) return false;
   victim_ = region;
@@ -257,7 +258,7 @@ std::optional<float> Evictor::scoreOfFragment(uint32_t offset, uint64_t nowMs) {
   if (place.hash == 0) return std::nullopt;
   const uint32_t number = view_.segmentOf(place.slot);
   const Hold hold(locker_, &view_.segments[number]);
-  const Entry entry = Index(view_, number, locker_.place()).findLarge(place.hash, place.slot);
+  const Entry entry = Index(view_, number, locker_.workerIndex()).findLarge(place.hash, place.slot);
   uint32_t previous = 0;
   if (!entry.exists() || !ownsFragment(entry, offset, &previous)) return std::nullopt;
   return scoreOf(entry.offset(), nowMs);
@@ -294,7 +295,7 @@ uint32_t Evictor::findNext(uint32_t most, Found* found) {
   }
   for (uint32_t i = 0; i < count; i++) {
     const KeyPlace& place = found[i].place;
-    __builtin_prefetch(Index(view_, view_.segmentOf(place.slot), locker_.place()).homeBucket(place.hash));
+    __builtin_prefetch(Index(view_, view_.segmentOf(place.slot), locker_.workerIndex()).homeBucket(place.hash));
   }
   return count;
 }
@@ -305,7 +306,7 @@ void Evictor::sortItem(const Found& found, uint64_t nowMs) {
   KeyPlace again;
   {
     const Hold hold(locker_, &view_.segments[number]);
-    Index index(view_, number, locker_.place());
+    Index index(view_, number, locker_.workerIndex());
     const Entry entry = index.findOffset(place.hash, place.slot, offset);
     if (entry.exists()) return sortEntry(&index, entry, place, nowMs);
     again = Record(view_, offset).place();
@@ -338,7 +339,7 @@ void Evictor::sortTombstone(Index* index, const Entry& entry, const KeyPlace& pl
 
 void Evictor::drop(Index* index, const Entry& entry, const KeyPlace& place, uint64_t nowMs) {
   const Record record(view_, entry.offset());
-  Counters& counters = view_.counters[locker_.place()];
+  Counters& counters = view_.counters[locker_.workerIndex()];
   const bool isExpired = record.isExpired(nowMs);
   const Removal removal = isExpired ? Removal{Cause::EXPIRED, record.expiresAt(), 0}
                                     : Removal{Cause::EVICTED, nowMs, record.expiresAt()};
@@ -377,10 +378,10 @@ Log& Evictor::logFor(const Record& record) {
   return Learner::isNew(record.head()->heat) && !record.isProtected() ? new_ : kept_;
 }
 
-bool Evictor::turn(Log* log) {
-  if (log->turn(0)) return true;
+bool Evictor::rotate(Log* log) {
+  if (log->rotate(0)) return true;
   if (spare_ == NO_REGION) return false;
-  log->turnTo(std::exchange(spare_, NO_REGION));
+  log->rotateTo(std::exchange(spare_, NO_REGION));
   spareLog_ = log;
   return true;
 }
@@ -388,7 +389,7 @@ bool Evictor::turn(Log* log) {
 // If this worker ends, the region is sealed. It counts as dead bytes, so that it is then the next victim.
 void Evictor::keepAsSpare(uint32_t region) {
   if (region == NO_REGION) return;
-  Pool(view_).reopen(region, LOG_KEPT, locker_.place());
+  Pool(view_).reopen(region, LOG_KEPT, locker_.workerIndex());
   __atomic_store_n(&view_.regionDead[region], view_.geometry.regionBytes, __ATOMIC_RELAXED);
   spare_ = region;
 }
@@ -430,7 +431,8 @@ void Evictor::relearn() {
     const uint32_t number = random() % view_.geometry.segments;
     const Guard guard(locker_, &view_.segments[number]);
     if (!guard.holds()) continue;
-    const Bucket* bucket = Index(view_, number, locker_.place()).bucket(random() % view_.segments[number].buckets);
+    const Bucket* bucket =
+        Index(view_, number, locker_.workerIndex()).bucket(random() % view_.segments[number].buckets);
     const uint32_t offset = bucket->offset[random() % ENTRIES];
     if (offset != 0) waiting[living++].heat = Record(view_, offset).head()->heat;
   }
@@ -460,7 +462,7 @@ bool Evictor::relocate(Index* index, const Entry& entry, const KeyPlace& place, 
   const uint32_t afterKey = from.inlineBytes() - std::min(from.inlineBytes(), from.keyBytes());
   const bool hasRoom = log.hasRoom(from.size());
   const uint32_t piece = hasRoom || afterKey < view_.pieceBytesMin() ? 0 : log.pieceOf(afterKey);
-  if (piece == 0 && !hasRoom && !turn(&log)) return false;
+  if (piece == 0 && !hasRoom && !rotate(&log)) return false;
   const uint32_t copied = piece == 0 ? log.copy(from, heat) : 0;
   if (copied != 0) {
     index->move(entry, copied);
@@ -473,7 +475,7 @@ bool Evictor::relocate(Index* index, const Entry& entry, const KeyPlace& place, 
       draft.firstFragment = log.appendFragment(place, draft.firstFragment, end);
       draft.first.remove_suffix(piece);
     }
-    if (!log.hasRoom(Record::sizeOf(view_, draft)) && !turn(&log)) {
+    if (!log.hasRoom(Record::sizeOf(view_, draft)) && !rotate(&log)) {
       if (piece > 0) disownFragment(view_, draft.firstFragment);
       return false;
     }
@@ -501,7 +503,7 @@ void Evictor::sortFragment(const Found& found, uint64_t nowMs) {
   const uint32_t bytes = Record(view_, offset).size();
   const uint32_t number = view_.segmentOf(place.slot);
   const Hold hold(locker_, &view_.segments[number]);
-  Index index(view_, number, locker_.place());
+  Index index(view_, number, locker_.workerIndex());
   const Entry entry = index.findLarge(place.hash, place.slot);
   uint32_t previous = 0;
   if (!entry.exists() || !ownsFragment(entry, offset, &previous)) return;
@@ -520,7 +522,7 @@ bool Evictor::moveFragment(const Entry& entry, const KeyPlace& place, uint32_t o
     if (piece > 0) {
       next = log.appendFragment(place, next, payload.substr(payload.size() - piece));
       payload.remove_suffix(piece);
-    } else if (!turn(&log)) {
+    } else if (!rotate(&log)) {
       if (next != from->next) disownFragment(view_, next);
       return false;
     }

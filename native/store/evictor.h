@@ -96,7 +96,7 @@ class Evictor {
   void drop(Index* index, const Entry& entry, const KeyPlace& place, uint64_t nowMs);
   void dropForRoom(Index* index, const Entry& entry, const KeyPlace& place, uint64_t nowMs);
   Log& logFor(const Record& record);
-  bool turn(Log* log);
+  bool rotate(Log* log);
   // Nothing for what is dead or expired, infinity for what is pinned.
   std::optional<float> scoreOf(uint32_t offset, uint64_t nowMs);
   std::optional<float> scoreOfFragment(uint32_t offset, uint64_t nowMs);

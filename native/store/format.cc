@@ -18,7 +18,7 @@ constexpr uint64_t MIB = 1024 * 1024;
 constexpr uint64_t GIB = 1024 * MIB;
 constexpr uint64_t BYTES_MAX = 64 * GIB;
 constexpr uint64_t RINGS_MIN = 24;
-constexpr uint64_t RINGS_MAX = (PLACES_MAX - 1) * LINKS_MAX;
+constexpr uint64_t RINGS_MAX = (WORKER_INDEXES_MAX - 1) * LINKS_MAX;
 constexpr uint32_t EVENT_RING_BYTES_MIN = 512;
 constexpr uint32_t EVENT_RING_BYTES_MAX = 256 * 1024;
 constexpr uint32_t REGIONS_MIN = 16;       // fewer leave eviction nothing to choose from
@@ -134,7 +134,7 @@ bool makeConstants(const MemoryOptions& options, Constants* constants, Failure* 
   constants->valueBytesMax = options.valueBytesMax;
   constants->manualClock = options.manualClock;
   constants->nodeNumber = options.nodeNumber;
-  constants->rowEntries = ROW_ENTRIES_A_COPY * options.copies;
+  constants->replicasPerSet = REPLICAS_PER_COPY * options.copies;
   const uint64_t perDirectory = uint64_t{DIRECTORY_PAGES} * geometry.pageBytes;
   // A quarter of the memory is more index than even the smallest items need, and one segment must be able to hold all.
   constants->directoriesMax = static_cast<uint32_t>(options.bytes / 4 / perDirectory) + 1;
@@ -167,14 +167,15 @@ bool sameShape(const MemoryOptions& options, const Constants& constants) {
   // An arena keeps the rings that it was made with, which are fewer in layout 17.
   wanted.ringCount = constants.ringCount;
   // It keeps its rows too, if they are long enough. Older releases made them for one replication factor.
-  const uint32_t entriesMin = ROW_ENTRIES_A_COPY * std::min(options.copies, options.copiesMin);
-  if (constants.rowEntries >= entriesMin && constants.rowEntries <= ROW_MAX) wanted.rowEntries = constants.rowEntries;
+  const uint32_t replicasMin = REPLICAS_PER_COPY * std::min(options.copies, options.copiesMin);
+  if (constants.replicasPerSet >= replicasMin && constants.replicasPerSet <= REPLICAS_MAX)
+    wanted.replicasPerSet = constants.replicasPerSet;
   wanted.regionCount = 0;  // as in makeConstants(): the regions' own tables are counted with the regions
   wanted.regionCount = countRegions(wanted);
   return wanted.bytes == constants.bytes &&
          memcmp(&wanted.geometry, &constants.geometry, sizeof wanted.geometry) == 0 &&
          wanted.valueBytesMax >= constants.valueBytesMax &&
-         wanted.nodeNumber == constants.nodeNumber && wanted.rowEntries == constants.rowEntries &&
+         wanted.nodeNumber == constants.nodeNumber && wanted.replicasPerSet == constants.replicasPerSet &&
          wanted.seed.first == constants.seed.first &&
          wanted.regionCount == constants.regionCount;
 }
@@ -202,17 +203,17 @@ uint64_t View::lay(char* memory, const Constants& constants, View* view) {
   };
   const uint64_t segments = geometry.segments;
   const uint64_t slotCount = segments * geometry.slotsPerSegment;
-  take(&view->places, sizeof(Place) * PLACES_MAX);
-  take(&view->counters, sizeof(Counters) * PLACES_MAX);
+  take(&view->workers, sizeof(WorkerInfo) * WORKER_INDEXES_MAX);
+  take(&view->counters, sizeof(Counters) * WORKER_INDEXES_MAX);
   take(&view->learner, sizeof(Learner));
   take(&view->slots, sizeof(Slot) * slotCount);
   take(&view->segments, sizeof(Segment) * segments);
   take(&view->ghosts, GhostTable::bytesFor(constants.ghostBuckets) * segments);
   take(&view->versionGhosts, VersionGhosts::bytesFor(constants.versionGhostSets) * segments);
-  take(&view->rows, Row::bytesFor(constants.rowEntries) * slotCount);
+  take(&view->replicaSets, ReplicaSet::bytesFor(constants.replicasPerSet) * slotCount);
   take(&view->peers, sizeof(Peer) * PEERS_MAX);
   take(&view->rings, sizeof(Ring) * constants.ringCount);
-  take(&view->eventRings, sizeof(EventRing) * PLACES_MAX);
+  take(&view->eventRings, sizeof(EventRing) * WORKER_INDEXES_MAX);
   take(&view->regionStates, sizeof(uint64_t) * constants.regionCount);
   take(&view->regionDead, sizeof(uint32_t) * constants.regionCount);
   take(&view->regionMetas, sizeof(RegionMeta) * constants.regionCount);

@@ -94,7 +94,8 @@ uint32_t* Index::pageWord(uint32_t pageNumber) {
   const uint32_t beyond = pageNumber - DIRECT_PAGES;
   if (beyond / DIRECTORY_PAGES >= view_.directoriesMax) return nullptr;
   const auto makeOffsets = [&](uint32_t* offset, uint32_t count) {
-    if (*offset == 0) *offset = Pool(view_).newMovablePage(count * static_cast<uint32_t>(sizeof(uint32_t)), place_);
+    if (*offset == 0)
+      *offset = Pool(view_).newMovablePage(count * static_cast<uint32_t>(sizeof(uint32_t)), workerIndex_);
     return *offset != 0;
   };
   if (!makeOffsets(&segment_.directories, view_.directoriesMax)) return nullptr;
@@ -106,14 +107,14 @@ bool Index::addPage() {
   uint32_t* page = pageWord(segment_.pages);
   if (page == nullptr) return false;
   // A process that died before it counted a new page has left it there.
-  if (*page == 0) *page = Pool(view_).newMovablePage(view_.geometry.pageBytes, place_);
+  if (*page == 0) *page = Pool(view_).newMovablePage(view_.geometry.pageBytes, workerIndex_);
   if (*page == 0) return false;
   segment_.pages++;
   return true;
 }
 
 void Index::begin(uint64_t seed) {
-  segment_.direct[0] = Pool(view_).newPage(view_.geometry.pageBytes, place_);
+  segment_.direct[0] = Pool(view_).newPage(view_.geometry.pageBytes, workerIndex_);
   segment_.pages = 1;
   segment_.order = orderAfter(0, seed);
   segment_.buckets = view_.bucketsPerPage;
@@ -244,7 +245,7 @@ uint32_t Index::bytesOf(const Record& record) const {
 void Index::count(uint32_t offset, int32_t by) {
   const Record record(view_, offset);
   countInSegment(record, by);
-  if (record.isProtected()) Protection(view_, place_).count(record, int64_t{bytesOf(record)} * by);
+  if (record.isProtected()) Protection(view_, workerIndex_).count(record, int64_t{bytesOf(record)} * by);
 }
 
 void Index::countInSegment(const Record& record, int32_t by) {
@@ -468,7 +469,7 @@ void Index::giveUp(const Entry& entry) {
     view_.side->noteRemoval(record.place().hash, {Cause::EVICTED, nowMs(view_), record.expiresAt()});
   if (record.isProtected()) view_.header->protectionsLost.fetch_add(1, std::memory_order_relaxed);
   remove(entry);
-  view_.counters[place_].evictions++;
+  view_.counters[workerIndex_].evictions++;
   view_.header->evictionsForIndex.fetch_add(1, std::memory_order_relaxed);
 }
 

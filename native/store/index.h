@@ -53,8 +53,8 @@ class HomeBuckets;
 
 class Index {
  public:
-  Index(View& view, uint32_t segment, uint32_t place)
-      : view_(view), number_(segment), segment_(view.segments[segment]), place_(place) {}
+  Index(View& view, uint32_t segment, uint32_t workerIndex)
+      : view_(view), number_(segment), segment_(view.segments[segment]), workerIndex_(workerIndex) {}
 
   static uint16_t tagOf(uint16_t slot, uint64_t hash) {
     const uint32_t bits = static_cast<uint32_t>(hash) & 0xfff;
@@ -182,7 +182,7 @@ class Index {
   View& view_;
   uint32_t number_;
   Segment& segment_;
-  uint32_t place_;
+  uint32_t workerIndex_;
 };
 
 }  // namespace henge

@@ -30,7 +30,7 @@ void IndexShrinker::tick() {
 void IndexShrinker::shrink() {
   leftNs_ = SHRINKER_TICK_NS;
   for (uint32_t looked = 0; looked <= view_.geometry.segments / LOOKED_PART; looked++) {
-    for (Index index(view_, shrinking_, locker_.place()); index.isOversized(); leftNs_ -= SHRINK_STEP_NS) {
+    for (Index index(view_, shrinking_, locker_.workerIndex()); index.isOversized(); leftNs_ -= SHRINK_STEP_NS) {
       if (leftNs_ <= 0) return;
       const Guard guard(locker_, &index.segment());
       if (!guard.holds()) return;
@@ -59,7 +59,7 @@ void IndexShrinker::evacuate() {
     const Guard guard(locker_, segment);
     if (leftNs_ <= 0 || !guard.holds() || !evacuatePart(segment)) return;
   }
-  for (const auto& [region, state] : chosen_) Pool(view_).releaseMovable(region, state, locker_.place());
+  for (const auto& [region, state] : chosen_) Pool(view_).releaseMovable(region, state, locker_.workerIndex());
   chosen_.clear();
 }
 
@@ -90,7 +90,7 @@ bool IndexShrinker::movePages(uint32_t* words, uint32_t count, uint32_t bytes) {
     const uint32_t page = *word;
     const auto found = page == 0 ? chosen_.end() : chosen_.find(view_.regionOf(page));
     if (found == chosen_.end() || view_.regionStates[found->first].load() != found->second) continue;
-    const uint32_t copy = pool.freeHint() > PASS_SPARES_REGIONS ? pool.newMovablePage(bytes, locker_.place()) : 0;
+    const uint32_t copy = pool.freeHint() > PASS_SPARES_REGIONS ? pool.newMovablePage(bytes, locker_.workerIndex()) : 0;
     if (copy == 0) return false;
     memcpy(view_.at(copy), view_.at(page), bytes);
     publish(word, copy);

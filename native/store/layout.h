@@ -24,7 +24,8 @@ constexpr uint32_t LAYOUT_VERSION = 18;
 // Layout 17 is layout 18 with zeros in the fields that it lacks, such as Segment::order, and is opened in place.
 constexpr uint32_t LAYOUT_VERSION_MIN = 17;
 constexpr uint64_t ARENA_MAGIC = 0x3130656772454e48ULL;  // "HNErge01"
-constexpr uint32_t PLACES_MAX = Learner::PLACES_MAX;       // 16 workers and the primary process, which takes locks too
+// 16 workers and the primary process, which takes locks too
+constexpr uint32_t WORKER_INDEXES_MAX = Learner::WORKER_INDEXES_MAX;
 constexpr uint32_t CACHE_LINE = 64;
 constexpr uint32_t CLEAN = 0x6e61656c;
 
@@ -90,29 +91,31 @@ static_assert(sizeof(Slot) == 24, "24 bytes a slot");
 constexpr uint8_t THIS_NODE = 0xfe;
 constexpr uint8_t NO_PEER = 0xff;
 
-struct RowEntry {
+struct Replica {
   uint8_t peer = NO_PEER;  // place in the table of peers, THIS_NODE, or NO_PEER: there was no room for this node
   uint8_t role = 0;
 };
 
 // Who holds a slot, its leader first: when a slot is handed over in the middle of an epoch, its row is put in another
 // order. Under the segment's lock. In memory it has as many entries as the cluster's number of copies asks for.
-struct Row {
+struct ReplicaSet {
   uint64_t leaderBefore : 16;  // who led before the first entry, 0: not known
   uint64_t heldUntilMs : 44;   // whatever that node wrote before this is here
   uint64_t length : 4;
-  RowEntry entries[ROW_MAX];
+  Replica replicas[REPLICAS_MAX];
 
   // The place of a peer or of THIS_NODE in the row, 0 being the leader's; -1: it is not in the row.
   int rankOf(uint32_t peer) const {
-    for (uint32_t i = 0; i < length && i < ROW_MAX && peer != NO_PEER; i++) {
-      if (entries[i].peer == peer) return static_cast<int>(i);
+    for (uint32_t i = 0; i < length && i < REPLICAS_MAX && peer != NO_PEER; i++) {
+      if (replicas[i].peer == peer) return static_cast<int>(i);
     }
     return -1;
   }
-  static size_t bytesFor(uint32_t entries) { return (offsetof(Row, entries) + entries * sizeof(RowEntry) + 7) & ~7ULL; }
+  static size_t bytesFor(uint32_t count) {
+    return (offsetof(ReplicaSet, replicas) + count * sizeof(Replica) + 7) & ~7ULL;
+  }
 };
-static_assert(sizeof(Row) == 40 && ROW_MAX < 16, "24 bytes a slot for two copies of everything");
+static_assert(sizeof(ReplicaSet) == 40 && REPLICAS_MAX < 16, "24 bytes a slot for two copies of everything");
 
 // A peer's watermark stays as it is: the memory that wrote up to there is gone, and what its successor says is of what
 // that one wrote.
@@ -257,10 +260,10 @@ static_assert(sizeof(RegionMeta) == 72, "");
 
 // ---- places --------------------------------------------------------------------------------------------------------
 
-enum class PlaceState : uint32_t { FREE = 0, LIVE = 1, DEAD = 2 };
+enum class WorkerState : uint32_t { FREE = 0, LIVE = 1, DEAD = 2 };
 
 // Who may hold locks. Locks name the place and its incarnation, so a word never means two processes.
-struct alignas(CACHE_LINE) Place {
+struct alignas(CACHE_LINE) WorkerInfo {
   std::atomic<uint32_t> state;
   std::atomic<uint32_t> incarnation;
   std::atomic<int32_t> pid;
@@ -272,7 +275,7 @@ struct alignas(CACHE_LINE) Place {
   std::atomic<uint32_t> connections;   // that it serves; NOT_SERVING: it takes none
 };
 constexpr uint32_t NOT_SERVING = UINT32_MAX;
-static_assert(sizeof(Place) == 64, "a line each");
+static_assert(sizeof(WorkerInfo) == 64, "a line each");
 
 using protocol::Timed;
 constexpr uint32_t TIMED = static_cast<uint32_t>(Timed::LOCK) + 1;
@@ -370,7 +373,7 @@ struct Shape {
   uint32_t directoriesMax = 0;    // of a segment's index
   uint32_t ghostBuckets = 0;      // of the eviction ghosts, a segment
   uint32_t versionGhostSets = 0;  // of the version ghosts, a segment
-  uint32_t rowEntries = 0;
+  uint32_t replicasPerSet = 0;
   uint32_t ringCount = 0;         // and how many frames each holds
   uint32_t ringEntries = 0;
   uint32_t eventRingBytes = 0;    // one ring for each place
@@ -412,10 +415,10 @@ struct alignas(4096) Header {
   std::atomic<uint64_t> manualWallMs;    // and the machine's
   std::atomic<uint64_t> slewedAtMs;
   std::atomic<uint64_t> workerDeaths;
-  std::atomic<uint64_t> epochClockMs;    // no version stamped here before the epoch is younger
-  std::atomic<uint64_t> sealedAtMs;      // the last slot, monotonic; 0: none is sealed any more
-  std::atomic<uint32_t> watchingPlaces;  // bits of the workers that have watchers (events.h), and
-  std::atomic<uint32_t> toldPlaces;      // of those among them that have events to read
+  std::atomic<uint64_t> epochClockMs;     // no version stamped here before the epoch is younger
+  std::atomic<uint64_t> sealedAtMs;       // the last slot, monotonic; 0: none is sealed any more
+  std::atomic<uint32_t> watchingWorkers;  // bits of the workers that have watchers (events.h), and
+  std::atomic<uint32_t> toldWorkers;      // of those among them that have events to read
   // While the replication factor changes: the factor of settled slots; otherwise 0. And the epoch in which it or `rf`
   // last changed (docs/internals/replication.md, rule 35). Both are 0 in an arena of an older release.
   std::atomic<uint32_t> settledRf;

@@ -31,7 +31,7 @@ constexpr uint64_t PERIOD_EVENTS = 1024;
 constexpr uint32_t PERIOD_TICKS_MAX = Learner::TICKS_PER_TURNOVER / 2;
 // One call's time is bounded so that the multiplication below cannot overflow: no chunk inserts more.
 constexpr uint64_t ADVANCE_BYTES_MAX = 1ull << 25;
-constexpr uint32_t GAP_UNKNOWN = 3;
+constexpr uint32_t INTERVAL_UNKNOWN = 3;
 
 // Each relearning multiplies the old counts by this. A count weighs half after 34 of them, or about nine events per
 // item. With 0.95 or 0.99, real traces had some 0.4 % more misses.
@@ -65,8 +65,8 @@ uint32_t classOf(Heat heat) { return heat & 31u; }
 uint32_t countOf(Heat heat) { return heat >> 2 & 7u; }
 uint32_t lastOf(Heat heat) { return heat >> 5; }
 
-Heat heatOf(uint32_t last, uint32_t count, uint32_t gap) {
-  return static_cast<Heat>((last & CLOCK_MASK) << 5 | count << 2 | gap);
+Heat heatOf(uint32_t last, uint32_t count, uint32_t interval) {
+  return static_cast<Heat>((last & CLOCK_MASK) << 5 | count << 2 | interval);
 }
 
 uint32_t ageAt(Heat heat, uint32_t clock) {
@@ -91,7 +91,7 @@ float bucketWidth(uint32_t bucket) { return static_cast<float>(bucketStart(bucke
 // The value of an item of which nothing is known but its age.
 float priorOf(uint32_t bucket) { return 1 / (static_cast<float>(bucketStart(bucket)) + 2); }
 
-uint32_t gapOf(uint32_t age) { return age < 4 ? 0 : age < 16 ? 1 : age < 64 ? 2 : 3; }
+uint32_t intervalOf(uint32_t age) { return age < 4 ? 0 : age < 16 ? 1 : age < 64 ? 2 : 3; }
 
 // Grows always to 3, then about logarithmically: counts 4, 5, 6 and 7 stand for about 5, 9, 17 and 33 uses and more.
 uint32_t countAfterUse(uint32_t count, uint32_t random) {
@@ -121,8 +121,8 @@ float collect(uint32_t sum, std::atomic<uint32_t>& taken, std::atomic<float>& pa
 }
 
 // Half of the uses come within the class's longest gap, and each later age has half of the rest.
-void addHabit(uint32_t gap, float uses, float* hits) {
-  for (uint32_t age = bucketOf((4u << 2 * gap) - 1); age < Learner::AGES; ++age) hits[age] += uses /= 2;
+void addHabit(uint32_t interval, float uses, float* hits) {
+  for (uint32_t age = bucketOf((4u << 2 * interval) - 1); age < Learner::AGES; ++age) hits[age] += uses /= 2;
 }
 
 void addPseudoEvents(Counts& counts) {
@@ -141,7 +141,7 @@ void addPseudoEvents(Counts& counts) {
   if (total <= 0) return;
   for (uint32_t c = 0; c < Learner::CLASSES; ++c) {
     const float events = std::max(0.0f, PSEUDO_EVENTS - ofClass[c] / 4);
-    const bool hasHabit = countOf(static_cast<Heat>(c)) >= HABIT_COUNT_MIN && c % 4 != GAP_UNKNOWN;
+    const bool hasHabit = countOf(static_cast<Heat>(c)) >= HABIT_COUNT_MIN && c % 4 != INTERVAL_UNKNOWN;
     const float uses = hasHabit ? HABIT_SHARE * events : 0;
     addHabit(c % 4, uses, counts.hits[c]);
     const float share = (events - uses) / total;
@@ -230,15 +230,15 @@ uint32_t Learner::clock() const { return static_cast<uint32_t>(time.load(RELAXED
 
 uint32_t Learner::ageOf(Heat heat) const { return ageAt(heat, clock()); }
 
-Heat Learner::fresh() const { return heatOf(clock(), 0, GAP_UNKNOWN); }
+Heat Learner::fresh() const { return heatOf(clock(), 0, INTERVAL_UNKNOWN); }
 
-Heat Learner::touched(Heat heat, uint32_t place, uint32_t random) {
+Heat Learner::touched(Heat heat, uint32_t workerIndex, uint32_t random) {
   const uint32_t ticks = clock();
   const uint32_t age = ageAt(heat, ticks);
-  Tally& tally = tallies[place % PLACES_MAX];
+  Tally& tally = tallies[workerIndex % WORKER_INDEXES_MAX];
   bump(tally.hits[classOf(heat)][bucketOf(age)]);
   tally.events.store(tally.events.load(RELAXED) + 1, RELAXED);
-  return heatOf(ticks, countAfterUse(countOf(heat), random), gapOf(age));
+  return heatOf(ticks, countAfterUse(countOf(heat), random), intervalOf(age));
 }
 
 Heat Learner::renewed(Heat heat) const { return static_cast<Heat>(clock() << 5 | classOf(heat)); }

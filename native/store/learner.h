@@ -37,7 +37,7 @@ namespace henge {
 using Heat = uint16_t;
 
 struct Learner {
-  static constexpr uint32_t PLACES_MAX = 17;         // 16 workers and the primary process
+  static constexpr uint32_t WORKER_INDEXES_MAX = 17;  // 16 workers and the primary process
   static constexpr uint32_t TICKS_PER_TURNOVER = 64; // finer ticks gain nothing; coarser ones blur short gaps
   static constexpr uint32_t CLOCK_RANGE = 2048;      // 32 turnovers: ages neither saturate nor wrap early
   static constexpr uint32_t CLASSES = 32;            // 8 counts x 4 gaps
@@ -64,7 +64,7 @@ struct Learner {
   // Heat of an item nobody remembers.
   Heat fresh() const;
   // Hot path: an item, or the ghost of one about to be inserted, was used. Counts it and returns its heat from now on.
-  Heat touched(Heat heat, uint32_t place, uint32_t random);
+  Heat touched(Heat heat, uint32_t workerIndex, uint32_t random);
   // The item was overwritten.
   Heat renewed(Heat heat) const;
   // One worker's losses that the shared counts do not have yet.
@@ -129,7 +129,7 @@ struct Learner {
   std::atomic<uint32_t> lostTaken[CLASSES][AGES];
   std::atomic<uint64_t> lostEvents;
   std::atomic<uint32_t> losses[CLASSES][AGES];    // shared by all places, which add to it once per victim
-  alignas(64) Tally tallies[PLACES_MAX];
+  alignas(64) Tally tallies[WORKER_INDEXES_MAX];
 };
 
 static_assert(std::is_standard_layout_v<Learner> && std::is_trivially_destructible_v<Learner>);

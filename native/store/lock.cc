@@ -41,22 +41,23 @@ uint64_t processStartTime(int pid) {
   return at == nullptr ? 0 : strtoull(at + 1, nullptr, 10);
 }
 
-bool placeIsDead(const Place& place) {
-  if (place.state.load(std::memory_order_acquire) != static_cast<uint32_t>(PlaceState::LIVE)) return true;
-  return processStartTime(place.pid.load(std::memory_order_relaxed)) != place.startTime.load(std::memory_order_relaxed);
+bool workerIsDead(const WorkerInfo& worker) {
+  if (worker.state.load(std::memory_order_acquire) != static_cast<uint32_t>(WorkerState::LIVE)) return true;
+  return processStartTime(worker.pid.load(std::memory_order_relaxed)) !=
+         worker.startTime.load(std::memory_order_relaxed);
 }
 
 bool isHolderDead(const View& view, uint32_t word) {
-  const uint32_t holder = placeOfWord(word);
-  return holder >= PLACES_MAX || lockWord(holder, view.places[holder].incarnation.load()) != word ||
-         placeIsDead(view.places[holder]);
+  const uint32_t holder = workerIndexOfWord(word);
+  return holder >= WORKER_INDEXES_MAX || lockWord(holder, view.workers[holder].incarnation.load()) != word ||
+         workerIsDead(view.workers[holder]);
 }
 
 bool Locker::takeOver(Segment* segment) {
   uint32_t word = segment->lock.load(std::memory_order_acquire);
   if (word == 0 || !isHolderDead(view_, word)) return false;
   if (!segment->lock.compare_exchange_strong(word, word_)) return false;
-  scrub(view_, view_.segmentIndex(segment), place_);
+  scrub(view_, view_.segmentIndex(segment), workerIndex_);
   return true;
 }
 

@@ -15,13 +15,13 @@ constexpr uint64_t WAIT_MS_MAX = 5;       // then the request is answered with B
 constexpr uint64_t SLEEP_NS = 50'000;
 
 // Place number and incarnation in one word, never 0.
-inline uint32_t lockWord(uint32_t place, uint32_t incarnation) { return (place + 1) | incarnation << 8; }
-inline uint32_t placeOfWord(uint32_t word) { return (word & 0xff) - 1; }
+inline uint32_t lockWord(uint32_t workerIndex, uint32_t incarnation) { return (workerIndex + 1) | incarnation << 8; }
+inline uint32_t workerIndexOfWord(uint32_t word) { return (word & 0xff) - 1; }
 
 class Locker {
  public:
-  Locker(View& view, uint32_t place) : view_(view), place_(place) {
-    word_ = lockWord(place, view.places[place].incarnation.load(std::memory_order_relaxed));
+  Locker(View& view, uint32_t workerIndex) : view_(view), workerIndex_(workerIndex) {
+    word_ = lockWord(workerIndex, view.workers[workerIndex].incarnation.load(std::memory_order_relaxed));
   }
 
   // False: a living holder kept the lock for WAIT_MS_MAX.
@@ -33,7 +33,7 @@ class Locker {
   }
   void release(Segment* segment) { segment->lock.store(0, std::memory_order_release); }
 
-  uint32_t place() const { return place_; }
+  uint32_t workerIndex() const { return workerIndex_; }
   uint32_t word() const { return word_; }
 
   // Takes over the lock if its holder is dead, and scrubs the segment.
@@ -43,7 +43,7 @@ class Locker {
   bool acquireSlow(Segment* segment);
 
   View& view_;
-  uint32_t place_;
+  uint32_t workerIndex_;
   uint32_t word_;
 };
 
@@ -87,7 +87,7 @@ class WordLock {
 };
 
 // Whether no living process has the place: it is free or marked as dead, or its pid belongs to a younger process.
-bool placeIsDead(const Place& place);
+bool workerIsDead(const WorkerInfo& worker);
 // Whether the holder of this lock word is dead. Its place may have been taken by another process since.
 bool isHolderDead(const View& view, uint32_t word);
 uint64_t processStartTime(int pid);

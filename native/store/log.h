@@ -18,7 +18,7 @@ namespace henge {
 
 class Log {
  public:
-  Log(View& view, uint32_t place, uint32_t kind) : view_(view), place_(place), kind_(kind) {}
+  Log(View& view, uint32_t workerIndex, uint32_t kind) : view_(view), workerIndex_(workerIndex), kind_(kind) {}
   Log(const Log&) = delete;
   Log& operator=(const Log&) = delete;
 
@@ -33,16 +33,16 @@ class Log {
     return payload >= view_.pieceBytesMin() ? payload : 0;
   }
   // Turns to a fresh region. False: none beyond the reserve.
-  bool turn(uint32_t reserve) {
-    const uint32_t fresh = Pool(view_).claim(kind_, place_, reserve);
+  bool rotate(uint32_t reserve) {
+    const uint32_t fresh = Pool(view_).claim(kind_, workerIndex_, reserve);
     if (fresh == NO_REGION) return false;
     sealCurrent();
     region_ = fresh;
     return true;
   }
   // Turns to an empty region that this worker owns.
-  void turnTo(uint32_t region) {
-    Pool(view_).reopen(region, kind_, place_);
+  void rotateTo(uint32_t region) {
+    Pool(view_).reopen(region, kind_, workerIndex_);
     sealCurrent();
     region_ = region;
   }
@@ -121,7 +121,7 @@ class Log {
   }
 
   View& view_;
-  uint32_t place_;
+  uint32_t workerIndex_;
   uint32_t kind_;
   uint32_t region_ = NO_REGION;
   bool isHolding_ = false;

@@ -62,12 +62,12 @@ uint64_t clockNs(clockid_t id) {
 }
 
 // All counters are 64-bit numbers, so they are added word by word. Of the last one the largest counts.
-void add(Counters* sum, const Counters& place) {
+void add(Counters* sum, const Counters& ofWorker) {
   constexpr size_t WORDS = offsetof(Counters, sealedMicrosecondsMax) / sizeof(uint64_t);
   auto* sums = reinterpret_cast<uint64_t*>(sum);
-  const auto* words = reinterpret_cast<const uint64_t*>(&place);
+  const auto* words = reinterpret_cast<const uint64_t*>(&ofWorker);
   for (size_t i = 0; i < WORDS; i++) sums[i] += words[i];
-  sum->sealedMicrosecondsMax = std::max(sum->sealedMicrosecondsMax, place.sealedMicrosecondsMax);
+  sum->sealedMicrosecondsMax = std::max(sum->sealedMicrosecondsMax, ofWorker.sealedMicrosecondsMax);
 }
 
 Usage usageOf(const View& view, uint64_t liveBytes) {
@@ -89,8 +89,8 @@ Usage usageOf(const View& view, uint64_t liveBytes) {
   usage.items = std::min(liveBytes, written);
   usage.dead = written - usage.items;
   // In the order of the layout: ghosts, then what copies need, then events and regions.
-  usage.ghosts = static_cast<uint64_t>(view.rows - view.ghosts);
-  usage.copies = static_cast<uint64_t>(reinterpret_cast<const char*>(view.eventRings) - view.rows);
+  usage.ghosts = static_cast<uint64_t>(view.replicaSets - view.ghosts);
+  usage.copies = static_cast<uint64_t>(reinterpret_cast<const char*>(view.eventRings) - view.replicaSets);
   usage.tables = view.bytes - view.regionArea() - usage.ghosts - usage.copies;
   return usage;
 }
@@ -266,7 +266,7 @@ bool Memory::adopt(const MemoryOptions& options, Failure* failure) {
   view_.header->clears.lock.store(0);
   view_.header->fenceAtMs.store(0);
   view_.header->leaseOverdueAtMs.store(0);
-  view_.header->watchingPlaces.store(0);
+  view_.header->watchingWorkers.store(0);
   origin_ = isClean ? Origin::WARM : Origin::SCRUBBED;
   return true;
 }
@@ -296,8 +296,8 @@ std::unique_ptr<Memory> Memory::attach(const std::string& path, Failure* failure
 std::unique_ptr<Memory> Memory::takeOver(const std::string& path, Failure* failure) {
   std::unique_ptr<Memory> memory = attach(path, failure);
   if (memory == nullptr) return nullptr;
-  const Place& creator = memory->view_.places[0];
-  if (!placeIsDead(creator))
+  const WorkerInfo& creator = memory->view_.workers[0];
+  if (!workerIsDead(creator))
     return none(failure, "IN_USE", "The arena " + path + " is in use by the process that made it.");
   if (!memory->openSide(SideMemory::create(memory->view_.header), failure)) return nullptr;
   memory->shareValueLimits();
@@ -309,7 +309,7 @@ std::unique_ptr<Memory> Memory::takeOver(const std::string& path, Failure* failu
 }
 
 Memory::~Memory() {
-  if (isCreator_ && view_.places != nullptr) leavePlace(0);
+  if (isCreator_ && view_.workers != nullptr) releaseWorkerIndex(0);
   if (view_.base != nullptr) munmap(view_.base, view_.bytes);
   if (fd_ >= 0) ::close(fd_);
 }
@@ -375,15 +375,15 @@ bool Memory::isFenced() const {
 
 uint64_t Memory::total(uint64_t Counters::* counter) const {
   uint64_t sum = 0;
-  for (uint32_t i = 0; i < PLACES_MAX; i++) sum += view_.counters[i].*counter;
+  for (uint32_t i = 0; i < WORKER_INDEXES_MAX; i++) sum += view_.counters[i].*counter;
   return sum;
 }
 
 Stats Memory::stats() const {
   Stats sum = {};
-  for (uint32_t place = 0; place < PLACES_MAX; place++) {
-    add(&sum, view_.counters[place]);
-    if (side_->isUsed(place)) sum.otherReads += side_->notebook(place).otherReads;
+  for (uint32_t workerIndex = 0; workerIndex < WORKER_INDEXES_MAX; workerIndex++) {
+    add(&sum, view_.counters[workerIndex]);
+    if (side_->isUsed(workerIndex)) sum.otherReads += side_->notebook(workerIndex).otherReads;
   }
   for (uint32_t i = 0; i < view_.geometry.segments; i++) {
     sum.items += view_.segments[i].items;

@@ -84,13 +84,13 @@ class Memory {
   uint32_t valueBytesMax() const { return view_.valueBytesMax; }
 
   // A place of its own for a worker, or -1 when all are taken.
-  int takePlace();
-  void leavePlace(uint32_t place);
+  int claimWorkerIndex();
+  void releaseWorkerIndex(uint32_t workerIndex);
 
   // Declares a process (or one place) dead: its locks are taken over and scrubbed, its regions sealed, its places
   // freed. False: somebody alive is scrubbing after it; the next reap() comes back for it.
   int reap(int pid);
-  bool reapPlace(uint32_t place);
+  bool reapWorker(uint32_t workerIndex);
   // The same for all workers.
   bool reapAll();
   // Takes the place of the process that made the memory, which is dead, and the locks that it held.
@@ -137,9 +137,9 @@ class Memory {
   bool reserve(Failure* failure);
   void format(const Constants& constants);
   void startClock();
-  void release(uint32_t place, Locker& locker);
+  void release(uint32_t workerIndex, Locker& locker);
   void freeLocks(Locker& locker);
-  bool holdsLock(uint32_t place) const;
+  bool holdsLock(uint32_t workerIndex) const;
 
   View view_;
   std::unique_ptr<SideMemory> side_;

@@ -24,7 +24,7 @@ Occupancy::Occupancy(View& view, Locker& locker, const Quotas& quotas)
       quotas_(quotas),
       blockRegions_(std::max(BLOCK_REGIONS_MIN, (view.regionCount - 1) / BLOCKS_MAX + 1)),
       blocks_((view.regionCount - 1) / blockRegions_ + 1),
-      random_(view.seed.second ^ locker.place()) {}
+      random_(view.seed.second ^ locker.workerIndex()) {}
 
 void Occupancy::step(uint64_t nowMs) {
   std::atomic<uint32_t>& cursor = view_.side->header().nextSampleBlock;
@@ -144,7 +144,7 @@ uint64_t Occupancy::findOwner(uint32_t offset, uint64_t nowMs, uint8_t* group, u
     if (place.hash == 0) return UINT64_MAX;
     const uint32_t number = view_.segmentOf(place.slot);
     const Hold hold(locker_, &view_.segments[number]);
-    const Entry entry = Index(view_, number, locker_.place()).findLarge(place.hash, place.slot);
+    const Entry entry = Index(view_, number, locker_.workerIndex()).findLarge(place.hash, place.slot);
     if (!entry.exists()) return UINT64_MAX;
     record = Record(view_, entry.offset());
   }

@@ -19,14 +19,14 @@ uint32_t Peers::find(uint16_t node) const {
   return NO_PEER;
 }
 
-uint32_t Peers::add(uint16_t node, uint32_t place) {
+uint32_t Peers::add(uint16_t node, uint32_t workerIndex) {
   const uint32_t found = find(node);
   if (found != NO_PEER || node == 0) return found;
   for (uint32_t i = 0; i < PEERS_MAX; i++) {
     Peer& peer = view_.peers[i];
     if (peer.node.load(std::memory_order_relaxed) != 0) continue;
     const uint32_t bytes = view_.geometry.segments * static_cast<uint32_t>(sizeof(PeerSlots));
-    if (peer.slots.load() == 0) peer.slots.store(Pool(view_).newPage(bytes, place));
+    if (peer.slots.load() == 0) peer.slots.store(Pool(view_).newPage(bytes, workerIndex));
     if (peer.slots.load() == 0) return NO_PEER;
     peer.sendingOwner.store(0);
     peer.heardAtMs.store(0);

@@ -29,9 +29,9 @@ inline void clearBits(uint16_t* bits, uint32_t cleared) {
 
 // Calls visit(peer, entry) for the other nodes of a row, but not for those that the table of peers has no room for.
 template <typename Visit>
-void eachPeer(const Row& row, Visit visit) {
-  for (uint32_t i = 0; i < row.length && i < ROW_MAX; i++) {
-    if (row.entries[i].peer < PEERS_MAX) visit(uint32_t{row.entries[i].peer}, row.entries[i]);
+void eachPeer(const ReplicaSet& replicaSet, Visit visit) {
+  for (uint32_t i = 0; i < replicaSet.length && i < REPLICAS_MAX; i++) {
+    if (replicaSet.replicas[i].peer < PEERS_MAX) visit(uint32_t{replicaSet.replicas[i].peer}, replicaSet.replicas[i]);
   }
 }
 
@@ -43,13 +43,13 @@ class Peers {
   uint32_t find(uint16_t node) const;
   // The same, after adding the node if need be; NO_PEER: the table or the memory is full. The caller, whose place this
   // is, holds the InstallLock.
-  uint32_t add(uint16_t node, uint32_t place);
+  uint32_t add(uint16_t node, uint32_t workerIndex);
 
   uint32_t bitOf(uint16_t slot) const { return 1u << (slot & (view_.geometry.slotsPerSegment - 1)); }
   PeerSlots& slotsOf(uint16_t slot, uint32_t peer) const { return *view_.peerSlotsOf(view_.segmentOf(slot), peer); }
   bool isLedHere(uint16_t slot) const { return isLed(static_cast<SlotState>(view_.slots[slot].state)); }
   // The peer's rank in the slot's row, -1 if it is not in the row.
-  int rankOf(uint16_t slot, uint32_t peer) const { return view_.row(slot).rankOf(peer); }
+  int rankOf(uint16_t slot, uint32_t peer) const { return view_.replicaSet(slot).rankOf(peer); }
 
   // The caller of the next five holds the lock of the slot's segment.
   // The replica lacks a write of this moment. Does nothing for slots that another node leads.

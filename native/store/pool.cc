@@ -41,18 +41,19 @@ uint32_t Pool::findFree() const {
   return NO_REGION;
 }
 
-uint32_t Pool::claim(uint32_t log, uint32_t place, uint32_t reserve) {
+uint32_t Pool::claim(uint32_t log, uint32_t workerIndex, uint32_t reserve) {
   Header* header = view_.header;
   // A caller without a reserve cannot evict to get a region, so no estimate may refuse it.
   if (freeHint() <= reserve && (reserve == 0 ? countFree() : estimateFree(view_)) <= reserve) return NO_REGION;
   for (uint32_t region = findFree(); region != NO_REGION; region = findFree()) {
     uint64_t word = view_.regionStates[region].load(std::memory_order_relaxed);
     if (RegionState::kind(word) != RegionKind::FREE) continue;
-    if (!view_.regionStates[region].compare_exchange_strong(word, RegionState::make(RegionKind::OPEN, log, place, 0)))
+    if (!view_.regionStates[region].compare_exchange_strong(word,
+                                                            RegionState::make(RegionKind::OPEN, log, workerIndex, 0)))
       continue;
     header->freeHint.store(region + 1, std::memory_order_relaxed);
     header->regionsFree.fetch_sub(1, std::memory_order_relaxed);
-    reopen(region, log, place);
+    reopen(region, log, workerIndex);
     mapRegion(view_, region);
     return region;
   }
@@ -60,12 +61,12 @@ uint32_t Pool::claim(uint32_t log, uint32_t place, uint32_t reserve) {
   return NO_REGION;
 }
 
-void Pool::reopen(uint32_t region, uint32_t log, uint32_t place) {
+void Pool::reopen(uint32_t region, uint32_t log, uint32_t workerIndex) {
   RegionMeta& meta = view_.regionMetas[region];
   meta = RegionMeta{};
   __atomic_store_n(&view_.regionDead[region], 0, __ATOMIC_RELAXED);
   meta.head = REGION_HEAD_BYTES;
-  set(region, RegionKind::OPEN, log, place, 0);
+  set(region, RegionKind::OPEN, log, workerIndex, 0);
 }
 
 void Pool::seal(uint32_t region) {
@@ -73,20 +74,20 @@ void Pool::seal(uint32_t region) {
   set(region, RegionKind::SEALED, RegionState::log(word), NO_OWNER, view_.header->regionSequence.fetch_add(1));
 }
 
-void Pool::sealAll(uint32_t place) {
+void Pool::sealAll(uint32_t workerIndex) {
   for (uint32_t i = 0; i < view_.regionCount; i++) {
     const uint64_t word = view_.regionStates[i].load(std::memory_order_acquire);
-    if (RegionState::owner(word) != place) continue;
+    if (RegionState::owner(word) != workerIndex) continue;
     const RegionKind kind = RegionState::kind(word);
     if (kind == RegionKind::OPEN || kind == RegionKind::EVICTING) seal(i);
   }
 }
 
-bool Pool::beginEviction(uint32_t region, uint32_t place) {
+bool Pool::beginEviction(uint32_t region, uint32_t workerIndex) {
   uint64_t word = view_.regionStates[region].load(std::memory_order_acquire);
   if (RegionState::kind(word) != RegionKind::SEALED) return false;
   const uint64_t evicting =
-      RegionState::make(RegionKind::EVICTING, RegionState::log(word), place, RegionState::sequence(word));
+      RegionState::make(RegionKind::EVICTING, RegionState::log(word), workerIndex, RegionState::sequence(word));
   return view_.regionStates[region].compare_exchange_strong(word, evicting);
 }
 
@@ -123,8 +124,8 @@ bool Pool::hasDead(uint32_t bytesMin) const {
 }
 
 // A process that dies before the cursor leads to its new region costs the store that region.
-bool Pool::openIndexRegion(uint64_t cursor, uint32_t place, bool isMovable) {
-  const uint32_t region = claim(LOG_NEW, place, 0);
+bool Pool::openIndexRegion(uint64_t cursor, uint32_t workerIndex, bool isMovable) {
+  const uint32_t region = claim(LOG_NEW, workerIndex, 0);
   if (region == NO_REGION) return false;
   if (isMovable) set(region, RegionKind::INDEX, LOG_KEPT, NO_OWNER, view_.header->regionSequence.fetch_add(1));
   else set(region, RegionKind::INDEX, 0, NO_OWNER, 0);
@@ -134,19 +135,19 @@ bool Pool::openIndexRegion(uint64_t cursor, uint32_t place, bool isMovable) {
 }
 
 // In between it is an empty log of the caller's, which is sealed and evicted after a death.
-void Pool::releaseMovable(uint32_t region, uint64_t state, uint32_t place) {
-  const uint64_t owned = RegionState::make(RegionKind::OPEN, LOG_NEW, place, 0);
+void Pool::releaseMovable(uint32_t region, uint64_t state, uint32_t workerIndex) {
+  const uint64_t owned = RegionState::make(RegionKind::OPEN, LOG_NEW, workerIndex, 0);
   if (view_.regionStates[region].compare_exchange_strong(state, owned)) release(region);
 }
 
-uint32_t Pool::cutPage(uint32_t wanted, uint32_t place, bool isMovable) {
+uint32_t Pool::cutPage(uint32_t wanted, uint32_t workerIndex, bool isMovable) {
   const uint32_t bytes = (wanted + CACHE_LINE - 1) & ~(CACHE_LINE - 1);
   if (bytes > view_.geometry.regionBytes - CACHE_LINE) return 0;
   uint64_t cursor = cursorOf(isMovable).load(std::memory_order_acquire);
   for (;;) {
     const auto at = static_cast<uint32_t>(cursor);
     if (cursor == 0 || bytes > view_.geometry.regionBytes - at) {
-      if (!openIndexRegion(cursor, place, isMovable)) return 0;
+      if (!openIndexRegion(cursor, workerIndex, isMovable)) return 0;
       cursor = cursorOf(isMovable).load(std::memory_order_acquire);
     } else if (cursorOf(isMovable).compare_exchange_weak(cursor, cursor + bytes)) {
       char* page = view_.region(static_cast<uint32_t>(cursor >> 32)) + at;

@@ -25,17 +25,17 @@ class Pool {
 
   void format();
   // A region to append to, or NO_REGION when no more than `reserve` are free.
-  uint32_t claim(uint32_t log, uint32_t place, uint32_t reserve);
+  uint32_t claim(uint32_t log, uint32_t workerIndex, uint32_t reserve);
   void seal(uint32_t region);
   // After a death, or when a worker leaves: its open regions are sealed, those it was evicting too.
-  void sealAll(uint32_t place);
-  bool beginEviction(uint32_t region, uint32_t place);
+  void sealAll(uint32_t workerIndex);
+  bool beginEviction(uint32_t region, uint32_t workerIndex);
   void release(uint32_t region);
   // Empties a region that the caller owns, and opens it for a log.
-  void reopen(uint32_t region, uint32_t log, uint32_t place);
+  void reopen(uint32_t region, uint32_t log, uint32_t workerIndex);
   // Makes a sealed region the newest of its log.
-  void requeue(uint32_t region, uint32_t place) {
-    if (beginEviction(region, place)) seal(region);
+  void requeue(uint32_t region, uint32_t workerIndex) {
+    if (beginEviction(region, workerIndex)) seal(region);
   }
 
   uint32_t freeHint() const { return view_.header->regionsFree.load(std::memory_order_relaxed); }
@@ -47,9 +47,9 @@ class Pool {
 
   // Room for a table that the store begins to need, zeroed, as a record offset; 0: there is none. It is never given
   // back.
-  uint32_t newPage(uint32_t bytes, uint32_t place) { return cutPage(bytes, place, false); }
+  uint32_t newPage(uint32_t bytes, uint32_t workerIndex) { return cutPage(bytes, workerIndex, false); }
   // The same for a part of an index, which must point to it before its segment is unlocked.
-  uint32_t newMovablePage(uint32_t bytes, uint32_t place) { return cutPage(bytes, place, true); }
+  uint32_t newMovablePage(uint32_t bytes, uint32_t workerIndex) { return cutPage(bytes, workerIndex, true); }
   static bool isMovable(uint64_t state) {
     return RegionState::kind(state) == RegionKind::INDEX && RegionState::log(state) == LOG_KEPT;
   }
@@ -58,7 +58,7 @@ class Pool {
     __atomic_fetch_add(&view_.regionDead[view_.regionOf(offset)], bytes, __ATOMIC_RELEASE);
   }
   // Frees a region that no index points into, unless it has left this state: another worker may have been faster.
-  void releaseMovable(uint32_t region, uint64_t state, uint32_t place);
+  void releaseMovable(uint32_t region, uint64_t state, uint32_t workerIndex);
 
  private:
   RegionKind kindOf(uint32_t region) const {
@@ -68,10 +68,10 @@ class Pool {
   std::atomic<uint64_t>& cursorOf(bool isMovable) const {
     return isMovable ? view_.header->movableCursor : view_.header->pageCursor;
   }
-  bool openIndexRegion(uint64_t cursor, uint32_t place, bool isMovable);
-  uint32_t cutPage(uint32_t bytes, uint32_t place, bool isMovable);
-  void set(uint32_t region, RegionKind kind, uint32_t log, uint32_t place, uint64_t sequence) {
-    view_.regionStates[region].store(RegionState::make(kind, log, place, sequence), std::memory_order_release);
+  bool openIndexRegion(uint64_t cursor, uint32_t workerIndex, bool isMovable);
+  uint32_t cutPage(uint32_t bytes, uint32_t workerIndex, bool isMovable);
+  void set(uint32_t region, RegionKind kind, uint32_t log, uint32_t workerIndex, uint64_t sequence) {
+    view_.regionStates[region].store(RegionState::make(kind, log, workerIndex, sequence), std::memory_order_release);
   }
 
   View& view_;

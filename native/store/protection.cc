@@ -41,7 +41,7 @@ bool Protection::admitsWrite(uint64_t bytes, std::string_view key) const {
 // An evicted lock could get a second holder, and an evicted note would be a lost invalidation. Leaders bound both.
 bool Protection::admitsGranted(uint64_t bytes, std::string_view key) const {
   const OwnKeys reserve = reserveOf(key.substr(0, view_.payloadBytesMax()));
-  if (reserve == OwnKeys::NOTES) return Retention(view_).prepare(place_);
+  if (reserve == OwnKeys::NOTES) return Retention(view_).prepare(workerIndex_);
   return admits(bytes, reserve, reserve == OwnKeys::LOCKS ? view_.bytes : copiesBytes());
 }
 
@@ -50,7 +50,7 @@ bool Protection::admits(uint64_t bytes, OwnKeys reserve, uint64_t shareBytesMax)
   const uint64_t total = retention.protectedBytes() + bytes;
   if (total > std::max(shareBytes(), view_.regionArea() * PROTECTED_PERCENT_MAX / 100)) return false;
   const bool fitsReserve = reserve != OwnKeys::NONE && counterOf(view_, reserve).load() + bytes <= reserveBytes();
-  return (fitsReserve || total <= shareBytesMax + bytesInReserves()) && retention.prepare(place_);
+  return (fitsReserve || total <= shareBytesMax + bytesInReserves()) && retention.prepare(workerIndex_);
 }
 
 // A record holds its key up to payloadBytesMax(), which is also the part that admission looks at.

@@ -15,7 +15,7 @@ namespace henge {
 
 class Protection {
  public:
-  Protection(View& view, uint32_t place) : view_(view), place_(place) {}
+  Protection(View& view, uint32_t workerIndex) : view_(view), workerIndex_(workerIndex) {}
 
   // Whether a write on the leader may add so many protected bytes. Without a key, they are an app's.
   bool admitsWrite(uint64_t bytes, std::string_view key = {}) const;
@@ -34,7 +34,7 @@ class Protection {
   uint64_t reserveBytes() const;
 
   View& view_;
-  uint32_t place_;
+  uint32_t workerIndex_;
 };
 
 }  // namespace henge

@@ -12,27 +12,27 @@
 namespace henge {
 
 constexpr uint32_t RF_MAX = 5;
-constexpr uint32_t ROW_ENTRIES_A_COPY = 3;  // of a slot's row: the copy, its stand-in and a receiver
-constexpr uint32_t ROW_MAX = ROW_ENTRIES_A_COPY * RF_MAX;
+constexpr uint32_t REPLICAS_PER_COPY = 3;  // of a slot's row: the copy, its stand-in and a receiver
+constexpr uint32_t REPLICAS_MAX = REPLICAS_PER_COPY * RF_MAX;
 constexpr uint32_t PEERS_MAX = 128;  // other nodes in the table of peers
 constexpr uint32_t LINKS_MAX = 127;  // links of a worker: one to every other node
 
 enum class SlotState : uint8_t {
   NONE = 0,
-  PRIMARY = 1,      // this node leads the slot
-  REPLICA = 2,      // this node has a replica in sync
-  JOINING = 3,      // this node has a replica that may lack something
-  TAKING_OVER = 4,  // this node is to lead, and still collects the other copies' items
+  PRIMARY = 1,       // this node leads the slot
+  REPLICA = 2,       // this node has a replica in sync
+  JOINING = 3,       // this node has a replica that may lack something
+  FAILING_OVER = 4,  // this node is to lead, and still collects the other copies' items
 };
 
 // Whether this node leads the slot, or is to lead it; whether it has a replica.
-inline bool isLed(SlotState state) { return state == SlotState::PRIMARY || state == SlotState::TAKING_OVER; }
+inline bool isLed(SlotState state) { return state == SlotState::PRIMARY || state == SlotState::FAILING_OVER; }
 inline bool isCopy(SlotState state) { return state == SlotState::REPLICA || state == SlotState::JOINING; }
 
 namespace SlotFlag {
 // Led here: acknowledged writes may be missing, since too few nodes answered the take-over.
 constexpr uint8_t POSSIBLE_LOSS = 1;
-// REPLICA: its leader is silent. JOINING, TAKING_OVER or NONE: this node was in sync, or led, under the former leader,
+// REPLICA: its leader is silent. JOINING, FAILING_OVER or NONE: this node was in sync, or led, under the former leader,
 // so its answer counts in a take-over (docs/internals/replication.md, rule 18).
 constexpr uint8_t DETACHED = 2;
 // Led here: items from the take-over are not on a majority yet, so no quorum is served.
@@ -59,18 +59,19 @@ constexpr uint8_t SETTLED = 128;
 constexpr uint8_t INHERITED = SETTLED;
 }  // namespace SlotFlag
 
-enum class RowRole : uint8_t { MEMBER = 0, STAND_IN = 1, RETURNING = 2, AWAY = 3, RECEIVER = 4 };
+enum class ReplicaRole : uint8_t { MEMBER = 0, STAND_IN = 1, RETURNING = 2, AWAY = 3, RECEIVER = 4 };
 
-// While the list of members changes, an entry of a row combines its role with some of these marks (src/ring/replica-sets.ts).
-namespace RowMark {
+// While the list of members changes, an entry of a row combines its role with some of these marks
+// (src/ring/replica-sets.ts).
+namespace ReplicaMark {
 constexpr uint8_t ROLE = 0x0f;
 constexpr uint8_t HOME = 0x10;    // leads the slot by the old list
 constexpr uint8_t FORMER = 0x20;  // leads until the slot is handed over
 constexpr uint8_t GOAL = 0x40;    // leads from the hand-over on
 constexpr uint8_t NEXT = 0x80;    // has a copy by the new list
-}  // namespace RowMark
+}  // namespace ReplicaMark
 
-inline RowRole roleOf(uint8_t entry) { return static_cast<RowRole>(entry & RowMark::ROLE); }
+inline ReplicaRole roleOf(uint8_t roleBits) { return static_cast<ReplicaRole>(roleBits & ReplicaMark::ROLE); }
 
 namespace ReadLevel {
 constexpr uint8_t PRIMARY = 0, QUORUM = 1, NEAREST = 2, DEGRADED = 3;
@@ -79,16 +80,16 @@ namespace WriteLevel {
 constexpr uint8_t ONE = 0, QUORUM = 1, ALL = 2;
 }
 
-// An epoch to be installed. `rowOf` says which row each slot has. `rows` and `roles` have ROW_MAX entries for each row,
-// leader first; node 0: no entry.
+// An epoch to be installed. `replicaSetOf` says which row each slot has. `replicaSets` and `roles` have REPLICAS_MAX
+// entries for each row, leader first; node 0: no entry.
 struct Installation {
   uint32_t epoch = 0;
   uint32_t rf = 1;
   uint32_t settledRf = 0;  // the replication factor of settled slots, if it differs
-  const uint16_t* rowOf = nullptr;
-  const uint16_t* rows = nullptr;
+  const uint16_t* replicaSetOf = nullptr;
+  const uint16_t* replicaSets = nullptr;
   const uint8_t* roles = nullptr;
-  size_t rowCount = 0;
+  size_t replicaSetCount = 0;
   bool isFounding = false;  // the cluster is new, so a new memory may lead without a take-over
 };
 
@@ -97,7 +98,7 @@ struct Written : Item {
   uint32_t epoch = 0;  // the current one of the slot; the version of an item that is sent again may have an older one
   Version base;        // EXPIRY: the version that the replica must have
   uint8_t linkCount = 0;
-  uint8_t links[ROW_MAX - 1] = {};  // the links whose rings have noted the write
+  uint8_t links[REPLICAS_MAX - 1] = {};  // the links whose rings have noted the write
   uint32_t voters = 0;  // bit i: the acknowledgement on links[i] counts towards a level
 };
 

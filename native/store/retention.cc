@@ -19,9 +19,10 @@ uint64_t Retention::growthOfProtected(const Entry& entry, const Draft& draft) co
   return draft.valueBytes - std::min(draft.valueBytes, Record(view_, entry.offset()).valueBytes());
 }
 
-bool Retention::prepare(uint32_t place) const {
+bool Retention::prepare(uint32_t workerIndex) const {
   if (sums() != nullptr) return true;
-  const uint32_t made = Pool(view_).newPage(view_.geometry.segments * static_cast<uint32_t>(sizeof(uint64_t)), place);
+  const uint32_t made =
+      Pool(view_).newPage(view_.geometry.segments * static_cast<uint32_t>(sizeof(uint64_t)), workerIndex);
   uint32_t none = 0;
   view_.header->protectedSums.compare_exchange_strong(none, made);
   return sums() != nullptr;

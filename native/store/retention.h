@@ -41,7 +41,7 @@ class Retention {
     return draft.isProtected ? growthOfProtected(entry, draft) : 0;
   }
   // Makes the table of sums, which must exist before the first protected item. False: there is no room for it.
-  bool prepare(uint32_t place) const;
+  bool prepare(uint32_t workerIndex) const;
 
  private:
   // A tenth of the memory in ticks, rounded up. One tick more, since an item may be written at the end of a tick; and

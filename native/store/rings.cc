@@ -7,13 +7,13 @@
 
 namespace henge {
 
-int Rings::claim(uint32_t place, uint32_t ownerWord, uint32_t peer) {
+int Rings::claim(uint32_t workerIndex, uint32_t ownerWord, uint32_t peer) {
   for (uint32_t i = 0; i < view_.ringCount; i++) {
     Ring& ring = view_.rings[i];
     uint32_t nobody = 0;
     if (!ring.owner.compare_exchange_strong(nobody, ownerWord)) continue;
     ring.peer.store(peer);
-    if (ring.frames == 0) ring.frames = Pool(view_).newPage(view_.ringEntries * sizeof(uint64_t), place);
+    if (ring.frames == 0) ring.frames = Pool(view_).newPage(view_.ringEntries * sizeof(uint64_t), workerIndex);
     if (ring.frames != 0) return static_cast<int>(i);
     ring.owner.store(0);
     return -1;

@@ -20,8 +20,8 @@ class Rings {
  public:
   explicit Rings(View& view) : view_(view) {}
 
-  // Takes a ring for a link of the worker at `place`; -1: all are taken, or there is no room for another one.
-  int claim(uint32_t place, uint32_t ownerWord, uint32_t peer);
+  // Takes a ring for a link of the worker at `workerIndex`; -1: all are taken, or there is no room for another one.
+  int claim(uint32_t workerIndex, uint32_t ownerWord, uint32_t peer);
   uint32_t room(uint32_t ring) const { return view_.ringEntries - used(ring); }
   uint32_t used(uint32_t ring) const;
   // Hot path. There must be room.

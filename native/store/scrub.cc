@@ -17,22 +17,22 @@ void overwriteInPlace(const View& view, uint32_t target, uint32_t staged) {
   publish(&to.head()->word, from.word());
 }
 
-void scrub(View& view, uint32_t segment, uint32_t place) {
+void scrub(View& view, uint32_t segment, uint32_t workerIndex) {
   // The lock may have had several dead holders, each of whom died while taking it over from the one before.
-  for (uint32_t i = 0; i < PLACES_MAX; i++) {
-    Place& holder = view.places[i];
+  for (uint32_t i = 0; i < WORKER_INDEXES_MAX; i++) {
+    WorkerInfo& holder = view.workers[i];
     const uint32_t target = holder.intentTarget.load(std::memory_order_acquire);
-    if (target == 0 || !placeIsDead(holder)) continue;
+    if (target == 0 || !workerIsDead(holder)) continue;
     const uint32_t staged = holder.intentStaged.load(std::memory_order_relaxed);
     if (view.segmentOf(Record(view, staged).place().slot) != segment) continue;
     overwriteInPlace(view, target, staged);
     holder.intentTarget.store(0, std::memory_order_release);
   }
-  Index(view, segment, place).repair();
+  Index(view, segment, workerIndex).repair();
   Peers(view).doubt(segment);
   // The dead holder may have changed a slot without counting the change.
   view.header->slotChanges.fetch_add(1, std::memory_order_release);
-  view.counters[place].scrubs++;
+  view.counters[workerIndex].scrubs++;
 }
 
 }  // namespace henge

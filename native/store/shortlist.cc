@@ -11,7 +11,7 @@ bool Shortlist::refresh() {
   }
   usesLeft_ = (view_.regionCount - 1) / REGIONS_PER_LOOKUP;
   // Between two victims of this worker, each of the others may take one.
-  const size_t length = 1 + size_t{usesLeft_} * PLACES_MAX;
+  const size_t length = 1 + size_t{usesLeft_} * WORKER_INDEXES_MAX;
   // During the pass a ranking is a heap with the highest rank on top.
   const auto offer = [length](Ranking& ranking, uint64_t rank, uint32_t region) {
     if (ranking.size() == length) {

@@ -11,9 +11,9 @@ constexpr uint64_t WATERMARK_LAG_MS = 1'000;
 // Above the longest failover with default leases, 22 s.
 constexpr uint64_t ASKED_WITHIN_MS = 30'000;
 
-bool standsIn(const Row& row) {
-  const int rank = row.rankOf(THIS_NODE);
-  return rank > 0 && roleOf(row.entries[rank].role) == RowRole::STAND_IN;
+bool standsIn(const ReplicaSet& replicaSet) {
+  const int rank = replicaSet.rankOf(THIS_NODE);
+  return rank > 0 && roleOf(replicaSet.replicas[rank].role) == ReplicaRole::STAND_IN;
 }
 
 }  // namespace
@@ -25,7 +25,7 @@ void StandIn::review() {
     epoch_ = epoch;
     hasSlots_ = false;
     for (uint32_t slot = 0; slot < view_.slotCount() && !hasSlots_; slot++)
-      hasSlots_ = standsIn(view_.row(static_cast<uint16_t>(slot)));
+      hasSlots_ = standsIn(view_.replicaSet(static_cast<uint16_t>(slot)));
   }
   if (hasSlots_) untilMs_ = steadyMs(view_) + ASKED_WITHIN_MS;
   isOnDuty_ = steadyMs(view_) < untilMs_;

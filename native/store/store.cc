@@ -25,33 +25,33 @@ constexpr uint32_t LONG_PREFIX_BYTES = 256;
 
 }  // namespace
 
-Store::Store(Memory& memory, uint32_t place)
+Store::Store(Memory& memory, uint32_t workerIndex)
     : memory_(memory),
       view_(memory.view()),
-      place_(place),
-      locker_(view_, place),
+      workerIndex_(workerIndex),
+      locker_(view_, workerIndex),
       writer_(view_, locker_, nowMs_),
-      events_(view_, place),
+      events_(view_, workerIndex),
       clears_(view_, locker_),
-      random_(view_.seed.second ^ place) {
-  side().header().places.fetch_or(1u << place);
-  beginChunk();
+      random_(view_.seed.second ^ workerIndex) {
+  side().header().workers.fetch_or(1u << workerIndex);
+  beginTimeSlice();
 }
 
 Store::~Store() {
   if (isAbandoned_) {
-    memory_.reapPlace(place_);
+    memory_.reapWorker(workerIndex_);
     return;
   }
   writer_.close();
-  memory_.leavePlace(place_);
+  memory_.releaseWorkerIndex(workerIndex_);
 }
 
-void Store::beginChunk() {
+void Store::beginTimeSlice() {
   const uint64_t mono = monotonicMs();
   nowMs_ = nowMs(view_);
-  view_.places[place_].stampMs.store(nowMs_, std::memory_order_release);
-  view_.places[place_].heartbeatMs.store(mono, std::memory_order_relaxed);
+  view_.workers[workerIndex_].stampMs.store(nowMs_, std::memory_order_release);
+  view_.workers[workerIndex_].heartbeatMs.store(mono, std::memory_order_relaxed);
 }
 
 // Hot path. Three passes over the batch; each prefetches what the next one reads: segment, bucket, record. If a key is
@@ -63,12 +63,12 @@ void Store::prepare(Operation* operations, size_t count) {
     operation.slot = view_.localSlot(slotOf(operation.key));
     operation.hash = view_.hash(operation.key);
     view_.prefetchSegment(operation.slot);
-    if (isWrite(operation.opcode)) __builtin_prefetch(&view_.row(operation.slot));
+    if (isWrite(operation.opcode)) __builtin_prefetch(&view_.replicaSet(operation.slot));
   }
   const Bucket* buckets[16];
   for (size_t i = 0; i < count; i++) {
     const uint32_t number = view_.segmentOf(operations[i].slot);
-    buckets[i] = Index(view_, number, place_).homeBucket(operations[i].hash);
+    buckets[i] = Index(view_, number, workerIndex_).homeBucket(operations[i].hash);
     if (buckets[i] == nullptr) continue;
     __builtin_prefetch(buckets[i]);
     const bool mayHaveGhost = operations[i].opcode == protocol::Opcode::SET && view_.segments[number].hasGhosts != 0;
@@ -88,7 +88,7 @@ void Store::prepare(Operation* operations, size_t count) {
       isHome = true;
     }
     if (isHome || buckets[i]->strides == 0) continue;
-    Index(view_, view_.segmentOf(operations[i].slot), place_).prefetchOverflow(operations[i].hash, tag);
+    Index(view_, view_.segmentOf(operations[i].slot), workerIndex_).prefetchOverflow(operations[i].hash, tag);
   }
 }
 
@@ -222,7 +222,7 @@ Version Store::stampDraft(const Entry& entry, const KeyPlace& place, Draft* draf
 // Replicas hear of it too, so that they keep the same items.
 void Store::countUse(const Operation& operation, const Record& record) {
   const Heat before = record.head()->heat;
-  const Heat heat = view_.learner->touched(before, place_, static_cast<uint32_t>(splitmix(&random_)));
+  const Heat heat = view_.learner->touched(before, workerIndex_, static_cast<uint32_t>(splitmix(&random_)));
   if (heat == before) return;
   Retention(view_).noteRead(record, heat);
   if (Learner::isNews(before, heat) && record.head()->heat != before)
@@ -234,7 +234,7 @@ Heat Store::heatOfNew(uint32_t segment, uint64_t hash) {
   Heat heat = 0;
   if (view_.segments[segment].hasGhosts == 0 || !view_.ghostsOf(segment).take(hash, &heat))
     return view_.learner->fresh();
-  return view_.learner->touched(heat, place_, static_cast<uint32_t>(splitmix(&random_)));
+  return view_.learner->touched(heat, workerIndex_, static_cast<uint32_t>(splitmix(&random_)));
 }
 
 // Reads an item or tombstone. Key and value are valid while the segment is locked; those of a large item are joined in
@@ -262,7 +262,7 @@ void Store::readItem(const Record& record, const KeyPlace& place, Item* item) {
 }
 
 void Store::tick() {
-  beginChunk();
+  beginTimeSlice();
   Memory::slewClock(view_);
   sweep();
   for (uint32_t i = 0; i < CLEAR_STEPS_PER_TICK && clears_.hasUnswept(); i++) sweepCleared();

@@ -23,8 +23,8 @@ constexpr uint32_t ITEM_OVERHEAD_BYTES = 28;
 
 class Store {
  public:
-  // Takes over a place of the memory (Memory::takePlace).
-  Store(Memory& memory, uint32_t place);
+  // Takes over a place of the memory (Memory::claimWorkerIndex).
+  Store(Memory& memory, uint32_t workerIndex);
   ~Store();
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
@@ -33,22 +33,22 @@ class Store {
 
   Memory& memory() { return memory_; }
   View& view() { return view_; }
-  uint32_t place() const { return place_; }
+  uint32_t workerIndex() const { return workerIndex_; }
   Locker& locker() { return locker_; }
   Writer& writer() { return writer_; }
   Events& events() { return events_; }
   ClearMarks& clears() { return clears_; }
-  Counters& counters() { return view_.counters[place_]; }
+  Counters& counters() { return view_.counters[workerIndex_]; }
   const SideMemory& side() const { return *view_.side; }
   Reuse& reuse() { return reuse_; }
   // The uses that replicas have yet to hear of. The caller sends and clears them.
   std::vector<Use>& uses() { return uses_; }
 
   // Reads the clock. Called once for each chunk of requests.
-  void beginChunk();
+  void beginTimeSlice();
   void readClock() { nowMs_ = nowMs(view_); }
   // The store's clock when it was last read.
-  uint64_t chunkMs() const { return nowMs_; }
+  uint64_t cachedNowMs() const { return nowMs_; }
   // Computes slot and hash of up to 16 operations, and prefetches the memory they will touch.
   void prepare(Operation* operations, size_t count);
   // Background work of about a millisecond: expiry, eviction ahead of need, shrinking of indexes, the clock.
@@ -57,7 +57,7 @@ class Store {
   void sweepCleared();
 
   Segment* segmentOf(uint16_t slot) { return &view_.segments[view_.segmentOf(slot)]; }
-  Index indexOf(uint16_t slot) { return Index(view_, view_.segmentOf(slot), place_); }
+  Index indexOf(uint16_t slot) { return Index(view_, view_.segmentOf(slot), workerIndex_); }
   bool leads(uint16_t slot) const { return view_.slots[slot].state == static_cast<uint8_t>(SlotState::PRIMARY); }
   // True also if another worker holds the segment's lock for long.
   bool hasItems(uint32_t segment);
@@ -110,7 +110,7 @@ class Store {
 
   Memory& memory_;
   View& view_;
-  const uint32_t place_;
+  const uint32_t workerIndex_;
   uint64_t nowMs_ = 0;
   Locker locker_;
   Writer writer_;
@@ -118,7 +118,7 @@ class Store {
   Events events_;
   ClearMarks clears_;
   uint64_t random_;
-  Reuse reuse_ = side().reuse(place_);
+  Reuse reuse_ = side().reuse(workerIndex_);
   std::vector<Use> uses_;
   uint32_t sweepSegment_ = 0;
   uint64_t sweepCursor_ = 0;

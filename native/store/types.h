@@ -102,7 +102,7 @@ inline bool isReport(const Operation& operation) {
 }
 
 // The result of an operation. The value of a GET has been copied to the caller's buffer.
-struct Answer {
+struct OperationResult {
   protocol::Status status = protocol::Status::OK;
   uint8_t hints = 0;
   uint8_t encoding = 0;
@@ -114,15 +114,15 @@ struct Answer {
   uint64_t ttlMs = 0;   // until the item expires, 0: never; NOT_FOUND: until the fill lease's token does, 0: no token
   int64_t number = 0;   // INCREMENT: the new number; APPEND: the new length; UNLOCK: that of the lock's queue
   uint32_t epoch = 0;   // MOVED and compared reads: this node's epoch
-  bool needsCheck = false;   // the key's state at `version` refused a write, and replicas must confirm that state
-  uint8_t rowLinkCount = 0;  // quorum reads: links to replicas that can be asked
-  uint8_t rowLinks[9] = {};
+  bool needsCheck = false;       // the key's state at `version` refused a write, and replicas must confirm that state
+  uint8_t replicaLinkCount = 0;  // quorum reads: links to replicas that can be asked
+  uint8_t replicaLinks[9] = {};
 };
 
-inline Answer answerOf(protocol::Status status) {
-  Answer answer;
-  answer.status = status;
-  return answer;
+inline OperationResult resultWith(protocol::Status status) {
+  OperationResult result;
+  result.status = status;
+  return result;
 }
 
 // An item of this node was used. Its replicas are told, so that they keep it too.

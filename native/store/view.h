@@ -23,14 +23,14 @@ void noteForgotten(const View& view, uint64_t hash, uint16_t slot, const Version
 struct View : Shape {
   char* base = nullptr;
   Header* header = nullptr;
-  Place* places = nullptr;
+  WorkerInfo* workers = nullptr;
   Counters* counters = nullptr;
   Learner* learner = nullptr;
   Slot* slots = nullptr;
   Segment* segments = nullptr;
   char* ghosts = nullptr;
   char* versionGhosts = nullptr;
-  char* rows = nullptr;
+  char* replicaSets = nullptr;
   Peer* peers = nullptr;
   Ring* rings = nullptr;
   EventRing* eventRings = nullptr;
@@ -56,25 +56,30 @@ struct View : Shape {
   // Lays the parts out over `memory`; returns the bytes before the first region. With base null it only measures.
   static uint64_t lay(char* memory, const Constants& constants, View* view);
 
-  // Good for as many entries as the row has. Copies are made by rowCopy(), since the next row follows at once.
-  Row& row(uint32_t slot) const { return *reinterpret_cast<Row*>(rows + Row::bytesFor(rowEntries) * slot); }
-  Row rowCopy(uint32_t slot) const {
-    Row copy = {};
-    memcpy(&copy, &row(slot), Row::bytesFor(rowEntries));
+  // Good for as many entries as the row has. Copies are made by replicaSetCopy(), since the next row follows at once.
+  ReplicaSet& replicaSet(uint32_t slot) const {
+    return *reinterpret_cast<ReplicaSet*>(replicaSets + ReplicaSet::bytesFor(replicasPerSet) * slot);
+  }
+  ReplicaSet replicaSetCopy(uint32_t slot) const {
+    ReplicaSet copy = {};
+    memcpy(&copy, &replicaSet(slot), ReplicaSet::bytesFor(replicasPerSet));
     return copy;
   }
   // 0: the table of peers had no room for it.
-  uint16_t nodeOf(const RowEntry& entry) const {
-    if (entry.peer == THIS_NODE) return nodeNumber;
-    return entry.peer < PEERS_MAX ? static_cast<uint16_t>(peers[entry.peer].node.load(std::memory_order_acquire)) : 0;
+  uint16_t nodeOf(const Replica& replica) const {
+    if (replica.peer == THIS_NODE) return nodeNumber;
+    return replica.peer < PEERS_MAX ? static_cast<uint16_t>(peers[replica.peer].node.load(std::memory_order_acquire))
+                                    : 0;
   }
-  int rankOfNode(const Row& row, uint16_t node) const {
-    for (uint32_t i = 0; i < row.length && i < ROW_MAX && node != 0; i++) {
-      if (nodeOf(row.entries[i]) == node) return static_cast<int>(i);
+  int rankOfNode(const ReplicaSet& replicaSet, uint16_t node) const {
+    for (uint32_t i = 0; i < replicaSet.length && i < REPLICAS_MAX && node != 0; i++) {
+      if (nodeOf(replicaSet.replicas[i]) == node) return static_cast<int>(i);
     }
     return -1;
   }
-  void setRow(uint32_t slot, const Row& changed) const { memcpy(&row(slot), &changed, Row::bytesFor(rowEntries)); }
+  void storeReplicaSet(uint32_t slot, const ReplicaSet& changed) const {
+    memcpy(&replicaSet(slot), &changed, ReplicaSet::bytesFor(replicasPerSet));
+  }
 
   uint32_t granule() const { return 1u << granuleShift; }
   uint32_t rounded(uint32_t length) const { return (length + granule() - 1) & ~(granule() - 1); }
@@ -139,7 +144,7 @@ struct View : Shape {
 
   // Whether the cluster keeps one copy (rf 1), and no other node has the slot or is to get it.
   bool isOnlyCopy(uint16_t slot) const {
-    return header->rf.load(std::memory_order_relaxed) == 1 && row(slot).length <= 1;
+    return header->rf.load(std::memory_order_relaxed) == 1 && replicaSet(slot).length <= 1;
   }
 
   uint64_t hash(std::string_view key) const { return hashOf(seed, key.data(), key.size()); }

@@ -97,7 +97,7 @@ template <typename Visit>
 uint64_t Store::visitHomes(uint32_t number, uint64_t from, uint32_t homes, uint32_t mask, Visit visit) {
   const Guard guard(locker_, &view_.segments[number]);
   if (!guard.holds()) return from;
-  Index index(view_, number, place_);
+  Index index(view_, number, workerIndex_);
   if (index.segment().entries == 0) return SEGMENT_END;
   const uint64_t order = index.segment().order % CURSORS_PER_RANK;
   uint64_t at = from % CURSORS_PER_RANK == order ? from / CURSORS_PER_RANK : 0;

@@ -17,7 +17,7 @@ constexpr uint32_t HIGH_WATER = RESERVE + 2;
 // Enough for so many free regions. An eviction frees a part of a region at least; half of that may be lost again at
 // the ends of regions that large survivors are copied to, and another worker may take what was freed.
 uint32_t evictionsFor(uint32_t regions) { return 3 * Evictor::GAIN_PART_MIN * regions; }
-constexpr uint32_t STAGE_TRIES_MAX = PLACES_MAX;  // each other worker may be faster once
+constexpr uint32_t STAGE_TRIES_MAX = WORKER_INDEXES_MAX;  // each other worker may be faster once
 // A worker moves the learner's clock when it has written this part of the regions, and not more often, since every
 // hit reads the clock. All workers together hold back a quarter of a tick.
 constexpr uint64_t UNREPORTED_PART = 4096;
@@ -53,11 +53,12 @@ void fillTombstone(Draft* draft, const KeyPlace& place, uint64_t expiresAt) {
 
 Writer::Writer(View& view, Locker& locker, const uint64_t& nowMs)
     : view_(view),
-      place_(locker.place()),
+      workerIndex_(locker.workerIndex()),
       nowMs_(nowMs),
-      new_(view, place_, LOG_NEW),
-      kept_(view, place_, LOG_KEPT),
-      evictor_(view, locker, new_, kept_, view.seed.first ^ place_ ^ view.places[place_].incarnation.load()) {}
+      new_(view, workerIndex_, LOG_NEW),
+      kept_(view, workerIndex_, LOG_KEPT),
+      evictor_(view, locker, new_, kept_,
+               view.seed.first ^ workerIndex_ ^ view.workers[workerIndex_].incarnation.load()) {}
 
 void Writer::close() {
   view_.learner->advance(std::exchange(bytesAdded_, 0), view_.regionArea());
@@ -96,7 +97,7 @@ void Writer::store(Log* log, Index* index, const Entry& entry, const KeyPlace& p
 
 uint32_t Writer::append(const Draft& draft) {
   new_.hold();
-  if (!new_.hasRoom(Record::sizeOf(view_, draft)) && !new_.turn(RESERVE)) return 0;
+  if (!new_.hasRoom(Record::sizeOf(view_, draft)) && !new_.rotate(RESERVE)) return 0;
   return new_.commit(new_.write(draft));
 }
 
@@ -141,18 +142,18 @@ bool Writer::overwrite(const Entry& entry, uint32_t staged, bool sharesFragments
   // The eviction would judge the new content by the old, and might drop what was written a moment ago.
   if (Pool(view_).isEvicting(region)) return false;
   if (findStamp(view_, region, from.version()) == OWN_STAMP) return false;
-  Place& place = view_.places[place_];
-  place.intentStaged.store(staged, std::memory_order_relaxed);
-  place.intentTarget.store(entry.offset(), std::memory_order_release);
+  WorkerInfo& worker = view_.workers[workerIndex_];
+  worker.intentStaged.store(staged, std::memory_order_relaxed);
+  worker.intentTarget.store(entry.offset(), std::memory_order_release);
   std::atomic_signal_fence(std::memory_order_seq_cst);  // a release lets the compiler move later stores before it
   overwriteInPlace(view_, entry.offset(), staged);
-  place.intentTarget.store(0, std::memory_order_release);
+  worker.intentTarget.store(0, std::memory_order_release);
   return true;
 }
 
 bool Writer::makeRoom(uint32_t bytes, bool mayEvict) {
   for (uint32_t tries = 0; !new_.hasRoom(bytes); tries++) {
-    if (new_.turn(RESERVE)) continue;
+    if (new_.rotate(RESERVE)) continue;
     if (!mayEvict && !evictor_.canCompact()) return false;
     if (tries >= evictionsFor(1 + RESERVE) || !evictor_.run(nowMs_)) return false;
   }
@@ -225,7 +226,7 @@ bool Writer::stageSecured(const KeyPlace& place, std::string_view key, std::stri
     const size_t left = end - chain->inlineBytes;
     const uint32_t bytes =
         new_.pieceOf(left < view_.payloadBytesMax() ? static_cast<uint32_t>(left) : view_.payloadBytesMax());
-    if (bytes == 0 && !new_.turn(0)) {
+    if (bytes == 0 && !new_.rotate(0)) {
       unstage(std::exchange(*chain, Chain()));
       return false;
     }

@@ -57,7 +57,7 @@ class Writer {
   uint32_t inlineBytesOf(std::string_view key, std::string_view value) const;
 
   View& view_;
-  const uint32_t place_;
+  const uint32_t workerIndex_;
   const uint64_t& nowMs_;
   Log new_;
   Log kept_;

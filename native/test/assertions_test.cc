@@ -125,11 +125,11 @@ TEST("only the leader seals a slot, and only a sealed slot is given or settled")
 }
 
 TEST("a replica becomes the leader only with a new row that names it first") {
-  const auto promote = [](bool beginsRow) {
-    return [beginsRow](Pair& nodes) {
+  const auto promote = [](bool beginsReplicaSet) {
+    return [beginsReplicaSet](Pair& nodes) {
       const Hold hold = lockFirstSlot(nodes.replica);
       const View& view = nodes.replica.worker().view();
-      if (beginsRow) beginRow(view, 0, view.rowCopy(0));
+      if (beginsReplicaSet) beginReplicaSet(view, 0, view.replicaSetCopy(0));
       setMoment(view, 0, {SlotState::PRIMARY, 0, 1, 2, 1});
     };
   };

@@ -105,7 +105,7 @@ class Samples {
 };
 
 // A turn may go beyond its budget by one piece that cannot pause: a pass over the command, or its commit.
-uint64_t workNsMax(size_t bytes, size_t words) { return 3 * Budget::TURN_NS + bytes + 25 * words; }
+uint64_t workNsMax(size_t bytes, size_t words) { return 3 * Budget::QUANTUM_NS + bytes + 25 * words; }
 // A turn allocates a few times for each of some thousand keys.
 constexpr size_t ROUND_ALLOCATIONS_MAX = 100'000;
 // Buffers of the mesh and of the engines, which no client can make grow.
@@ -161,7 +161,7 @@ TEST("a round runs few of the endless scripts that many clients send at once") {
   for (int32_t& connection : crowd) connection = RedisClient(mesh).connection;
   const std::string loop = commandOf({"EVAL", "while true do end", "0"});
   for (const int32_t connection : crowd) mesh.host(1).sockets[connection].input = loop;
-  mesh.turn();
+  mesh.iterate();
   CHECK(mesh.total(&Counters::requests) <= 2);
   mesh.carry();
   CHECK(mesh.total(&Counters::requests) == crowd.size());
@@ -219,7 +219,7 @@ TEST("pipelines of the largest requests of Henge's protocol keep to the budget o
     const uint64_t before = mesh.total(&Counters::requests);
     mesh.run(socket, joined(Texts(REQUESTS, request)));
     CHECK(mesh.total(&Counters::requests) == before + REQUESTS && mesh.rounds >= 5);
-    checkCosts(mesh, "opcode " + std::to_string(request[4]), 2 * Budget::TURN_NS);
+    checkCosts(mesh, "opcode " + std::to_string(request[4]), 2 * Budget::QUANTUM_NS);
   }
 }
 
@@ -240,7 +240,7 @@ TEST("events reach many watchers in several turns, and those that do not read lo
   constexpr size_t KEY_BYTES = 1'500;
   for (size_t i = 0; i < WRITES; i++, mesh.pass(120))
     writer.call({"SET", mesh.tag + std::string(KEY_BYTES, 'k'), "1"});
-  CHECK(mesh.workNs < Budget::TURN_NS + KEY_BYTES && host.engine.counts().watchers == WATCHERS);
+  CHECK(mesh.workNs < Budget::QUANTUM_NS + KEY_BYTES && host.engine.counts().watchers == WATCHERS);
   CHECK(watchers[0]->output.size() > WRITES * KEY_BYTES && host.engine.counts().heldBytes < 8 * MIB);
 }
 

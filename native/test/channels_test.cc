@@ -33,7 +33,7 @@ class Client {
   std::string heard() {
     mesh_.carry();
     std::string all;
-    for (const wire::Response& one : wire::responses(std::exchange(socket().output, {})))
+    for (const wire::Response& one : wire::parseResponses(std::exchange(socket().output, {})))
       all += (all.empty() ? "" : " ") + textOf(one);
     return all;
   }
@@ -253,7 +253,7 @@ TEST("a subscription that was confirmed without a node gets a gap when that node
   mesh.isolated = {3};
   Client subscriber(mesh, mesh.worker(1, 0));
   subscriber.listen("news");
-  mesh.pass(Sources::PATIENCE_MS + 100);
+  mesh.pass(Sources::SYNC_TIMEOUT_MS + 100);
   CHECK_TEXT(subscriber.heard(), "doubt");
   mesh.list({1, 2});
   CHECK_TEXT(subscriber.heard(), "gap");
@@ -266,7 +266,7 @@ TEST("a subscription is in doubt while a worker of another node does not answer"
   Client subscriber(mesh, mesh.worker(2, 0));
   subscriber.listen("news");
   mesh.frozen = &mesh.worker(1, 1);
-  mesh.pass(Feeds::SOURCE_SILENCE_MS + Sources::PATIENCE_MS + 200);
+  mesh.pass(Feeds::SOURCE_SILENCE_MS + Sources::SYNC_TIMEOUT_MS + 200);
   CHECK_TEXT(subscriber.heard(), "gap");
   CHECK_TEXT(subscriber.listen("news"), "doubt");
   mesh.frozen = nullptr;
@@ -309,7 +309,7 @@ TEST("a publisher is not read while its sink takes nothing, and loses nothing") 
     wanted += (i == 0 ? "n=" : " n=") + std::to_string(i);
   }
   CHECK_TEXT(publisher.heard(), "");
-  CHECK(!publisher.socket().isReadable && mesh.worker(1, 0).engine.session().waiting() == Channels::UNANSWERED_MAX);
+  CHECK(!publisher.socket().isReadable && mesh.worker(1, 0).engine.session().waiting() == Channels::OUTSTANDING_MAX);
   feed.isHeld = false;
   CHECK(subscriber.heard() == wanted);
 }

@@ -21,10 +21,10 @@ uint32_t clear(Cluster& cluster, const std::string& prefix) {
   std::string cursors(16, 0);
   uint32_t deleted = 0;
   do {
-    const std::vector<Response> answers = cluster.ask(encode({CLEAR, 1, cursors, prefix}));
-    onlyOf(answers, Status::OK, 1);
-    cursors = answers[0].extras.substr(0, 16);
-    deleted += henge::load<uint32_t>(answers[0].extras.data() + 16);
+    const std::vector<Response> responses = cluster.ask(encode({CLEAR, 1, cursors, prefix}));
+    onlyOf(responses, Status::OK, 1);
+    cursors = responses[0].extras.substr(0, 16);
+    deleted += henge::load<uint32_t>(responses[0].extras.data() + 16);
   } while (henge::load<uint64_t>(cursors.data()) != 0);
   return deleted;
 }
@@ -71,7 +71,7 @@ TEST("a write that is on its way during a clear does not bring its key back") {
   cluster.say(set(1, "key", "v"));
   const std::string late = cluster.take(1, 2);
   onlyOf(cluster.ask(2, firstStep("")), Status::OK, 1);
-  cluster.answer(1, 2, cluster.deliver(1, 2, late));
+  cluster.respond(1, 2, cluster.deliver(1, 2, late));
   CHECK(!has(cluster, 1, "key") && !has(cluster, 2, "key"));
 }
 

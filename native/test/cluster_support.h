@@ -16,17 +16,18 @@
 
 namespace wire {
 
-inline std::string rowOf(uint16_t count) {
-  std::string row = "1";
-  for (uint16_t i = 2; i <= count; i++) row += " " + std::to_string(i);
-  return row;
+inline std::string replicaSetOf(uint16_t count) {
+  std::string replicaSet = "1";
+  for (uint16_t i = 2; i <= count; i++) replicaSet += " " + std::to_string(i);
+  return replicaSet;
 }
 
 class Cluster {
  public:
   // Makes `count` nodes, numbered from 1, with a copy of every slot on each. Node 1 leads.
   explicit Cluster(uint16_t count) {
-    for (uint16_t number = 1; number <= count; number++) nodes_.push_back(std::make_unique<Node>(number, rowOf(count)));
+    for (uint16_t number = 1; number <= count; number++)
+      nodes_.push_back(std::make_unique<Node>(number, replicaSetOf(count)));
     for (const auto& node : nodes_) clients_.push_back(node->open());
   }
 
@@ -46,8 +47,8 @@ class Cluster {
     for (size_t i = 1; i < nodes_.size(); i++) link(1, nodes_[i]->number());
     sync();
   }
-  void installAll(uint32_t epoch, const std::string& row, bool isFounding = true) {
-    for (const auto& each : nodes_) each->install(epoch, row, isFounding);
+  void installAll(uint32_t epoch, const std::string& replicaSet, bool isFounding = true) {
+    for (const auto& each : nodes_) each->install(epoch, replicaSet, isFounding);
   }
   void sync() {
     const std::string all(henge::protocol::SLOTS / 8, static_cast<char>(0xff));
@@ -72,7 +73,7 @@ class Cluster {
   // Returns the answers that a client received since the last call.
   std::vector<Response> heard(uint16_t number, int32_t connection) {
     collect(number);
-    return responses(std::exchange(heard_[{number, connection}], ""));
+    return parseResponses(std::exchange(heard_[{number, connection}], ""));
   }
   // Runs a client's bytes, delivers all messages between nodes, and returns the client's answers.
   std::vector<Response> ask(uint16_t number, int32_t connection, std::string_view bytes) {
@@ -108,7 +109,7 @@ class Cluster {
     return node(to).executeAll(wireOf(from, to).there, bytes);
   }
   // Delivers answers to the end that opened the link. Returns its OutputFlags.
-  uint32_t answer(uint16_t from, uint16_t to, std::string_view bytes) {
+  uint32_t respond(uint16_t from, uint16_t to, std::string_view bytes) {
     CHECK(node(from).executeAll(wireOf(from, to).here, bytes).empty());
     return node(from).flags;
   }
@@ -147,8 +148,8 @@ class Cluster {
   bool carryOver(Wire& wire) {
     collect(wire.from);
     if (wire.requests.empty()) return false;
-    const std::string answers = node(wire.to).executeAll(wire.there, std::exchange(wire.requests, ""));
-    CHECK(node(wire.from).executeAll(wire.here, answers).empty());
+    const std::string responses = node(wire.to).executeAll(wire.there, std::exchange(wire.requests, ""));
+    CHECK(node(wire.from).executeAll(wire.here, responses).empty());
     return true;
   }
 

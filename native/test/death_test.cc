@@ -218,7 +218,7 @@ TEST("a death at any store while an item expires leaves the old state or the new
   SmallWorld world(40);
   const auto expire = [](World& later) {
     later.memory->setClock(START_MS + 10);
-    later.worker->beginChunk();
+    later.worker->beginTimeSlice();
     later.run(Opcode::GET, "brief");
   };
   CHECK(dieEverywhere(&world, "brief", expire) > 5);
@@ -265,7 +265,7 @@ TEST("a death at any store while an index shrinks and its pages move loses nothi
   world.open();
   for (uint32_t i = 0; i < 600; i++) world.run(Opcode::SET, keyOf(i), "v", i % 6 == 0 || i % 20 == 1 ? 0 : 1);
   world.memory->setClock(START_MS + 10);
-  world.worker->beginChunk();
+  world.worker->beginTimeSlice();
   for (uint32_t i = 0; i < 600; i++) world.run(Opcode::GET, keyOf(i));
   world.settle();
   const uint64_t before = world.memory->stats().memory.index;

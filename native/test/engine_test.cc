@@ -41,7 +41,7 @@ class Network final : public henge::Outlet {
 };
 
 struct Server {
-  explicit Server(const henge::EngineLimits& limits = {}, const std::string& row = "1") : node(1, row) {
+  explicit Server(const henge::EngineLimits& limits = {}, const std::string& replicaSet = "1") : node(1, replicaSet) {
     engine.limit(limits);
   }
 
@@ -66,7 +66,7 @@ struct Server {
       while (engine.settle()) continue;
     }
   }
-  std::vector<Response> answers(int32_t connection) { return responses(network.sent[connection]); }
+  std::vector<Response> responses(int32_t connection) { return parseResponses(network.sent[connection]); }
 
   Node node;
   Network network;
@@ -100,7 +100,7 @@ TEST("a client that does not read its answers is not served until it reads again
     server.engine.writable(client);
     while (server.engine.settle()) continue;
   }
-  CHECK(server.answers(client).size() == 20);
+  CHECK(server.responses(client).size() == 20);
   CHECK(server.network.paused.empty());
 }
 
@@ -135,7 +135,7 @@ TEST("when clients hold too much memory, the one that has held the most for the 
   server.pass(1);
   CHECK(server.network.closed == std::set<int32_t>{greedy.front()});
   server.engine.receive(honest, set("large", 60'000).substr(59'000));
-  CHECK(server.answers(honest).back().status == static_cast<uint8_t>(Status::OK));
+  CHECK(server.responses(honest).back().status == static_cast<uint8_t>(Status::OK));
 }
 
 TEST("a client that sends a byte now and then is closed before one that reads steadily") {
@@ -202,11 +202,11 @@ TEST("slow requests run for one connection per round") {
   server.engine.settle();
   server.network.sent.clear();
   for (const int32_t client : {slow, alsoSlow, quick}) server.engine.receive(client, request);
-  CHECK(server.answers(slow).size() == 1 && server.answers(quick).size() == 1);
+  CHECK(server.responses(slow).size() == 1 && server.responses(quick).size() == 1);
   CHECK(server.engine.settle());
-  CHECK(server.answers(alsoSlow).empty());
+  CHECK(server.responses(alsoSlow).empty());
   CHECK(!server.engine.settle());
-  CHECK(server.answers(alsoSlow).size() == 1);
+  CHECK(server.responses(alsoSlow).size() == 1);
 }
 
 TEST("connections with slow requests get equally many turns") {
@@ -217,14 +217,14 @@ TEST("connections with slow requests get equally many turns") {
   server.stepNs = 1'000'000;
   for (int round = 0; round < 31; round++) {
     for (auto& [client, count] : asked) {
-      if (server.answers(client).size() < count) continue;
+      if (server.responses(client).size() < count) continue;
       server.engine.receive(client, get(1, "key"));
       count++;
     }
     server.engine.settle();
   }
   // The first round runs all connections, because none is known to be slow yet.
-  for (const auto& [client, count] : asked) CHECK(server.answers(client).size() == 11);
+  for (const auto& [client, count] : asked) CHECK(server.responses(client).size() == 11);
 }
 
 TEST("many requests in one chunk run in slices, and the connection is not read if more wait than a chunk has") {
@@ -236,13 +236,13 @@ TEST("many requests in one chunk run in slices, and the connection is not read i
   for (uint32_t id = 1; id <= COUNT; id++) gets += get(id, "key");
   server.stepNs = 1'000'000;
   server.engine.receive(client, gets);
-  CHECK(server.answers(client).size() < 50 && server.network.paused.empty());
+  CHECK(server.responses(client).size() < 50 && server.network.paused.empty());
   server.engine.receive(client, gets);
   CHECK(server.network.paused.count(client) == 1);
   server.engine.finished(client);
   CHECK(server.network.closed.empty());
   while (server.engine.settle()) continue;
-  CHECK(server.answers(client).size() == 2 * COUNT);
+  CHECK(server.responses(client).size() == 2 * COUNT);
   CHECK(server.network.closed.count(client) == 1);
 }
 
@@ -265,14 +265,14 @@ TEST("a client gets the answers to all requests that ran before it gets the fare
   server.engine.receive(client, set("key", 1, QUORUM));
   server.engine.settle();
   server.engine.dismissClients();
-  CHECK(server.answers(client).empty() && server.engine.session().leader().waiting() == 1);
+  CHECK(server.responses(client).empty() && server.engine.session().leader().waiting() == 1);
 
   server.engine.receive(link, acknowledgement(1));
   CHECK(server.engine.session().leader().waiting() == 0);
   server.engine.sayFarewell(acknowledgement(0));
   server.engine.settle();
-  const std::vector<Response> answers = server.answers(client);
-  CHECK(answers.size() == 2 && answers[0].id == 1 && answers[1].id == 0);
+  const std::vector<Response> responses = server.responses(client);
+  CHECK(responses.size() == 2 && responses[0].id == 1 && responses[1].id == 0);
 }
 
 TEST("a worker is at rest when no request has come since the last tick, and nobody waits for an answer") {
@@ -313,10 +313,10 @@ TEST("requests that wait for a node are answered in the round in which its link 
   const int32_t client = server.client();
   server.engine.receive(client, get(1, "key", QUORUM));
   server.engine.settle();
-  CHECK(server.answers(client).empty());
+  CHECK(server.responses(client).empty());
   server.engine.hangUp(link);
   server.engine.settle();
-  CHECK(server.answers(client).size() == 1);
+  CHECK(server.responses(client).size() == 1);
 }
 
 TEST("new connections are refused after the clients were dismissed") {
@@ -360,11 +360,11 @@ TEST("a worker gets no passed connections if another process owns its mailbox") 
   Server server;
   henge::Worker& worker = server.node.worker();
   const std::string memory = "test/" + std::to_string(getpid());
-  const henge::ConnectionSharing squatter(memory, worker.store().place());
+  const henge::ConnectionSharing squatter(memory, worker.store().workerIndex());
   henge::EngineLock lock;
   henge::Loop loop(server.engine, lock, memory, nullptr, [] {});
   loop.listen(dup(0));
-  CHECK(worker.view().places[worker.store().place()].connections.load() == henge::NOT_SERVING);
+  CHECK(worker.view().workers[worker.store().workerIndex()].connections.load() == henge::NOT_SERVING);
 }
 
 TEST("a worker accepts passed connections only from processes of its own user") {
@@ -392,7 +392,7 @@ TEST("a client that breaks the protocol is told why, and is closed a second late
   Server server;
   const int32_t client = server.client();
   server.engine.receive(client, "GET / HTTP/1.1\r\n");
-  CHECK(server.answers(client).back().status == static_cast<uint8_t>(Status::PROTOCOL_ERROR));
+  CHECK(server.responses(client).back().status == static_cast<uint8_t>(Status::PROTOCOL_ERROR));
   CHECK(server.network.finished.count(client) == 1 && server.network.closed.empty());
   server.pass(20);
   CHECK(server.network.closed.count(client) == 1);

@@ -33,7 +33,7 @@ class Door {
     for (const henge::Carried& carried : tape_.take()) {
       if (carried.connection == connection) bytes += carried.bytes;
     }
-    return responses(bytes);
+    return parseResponses(bytes);
   }
   void settle() {
     while (engine_.settle()) continue;
@@ -62,7 +62,8 @@ std::string event(uint8_t kind, const std::string& key) {
 uint64_t numberOf(const Response& response) { return henge::load<uint64_t>(response.extras.data()); }
 
 struct Pair {
-  explicit Pair(const std::string& row = "1") : node(1, row), watching(node.memory()), writing(node.memory()) {
+  explicit Pair(const std::string& replicaSet = "1")
+      : node(1, replicaSet), watching(node.memory()), writing(node.memory()) {
     watcher = watching.client();
     writer = writing.client();
   }
@@ -78,16 +79,16 @@ struct Pair {
 }  // namespace
 
 TEST("a watcher gets the events of its keys from all workers in one frame, and no other events") {
-  for (const char* row : {"1", "1 2"}) {
-    Pair pair(row);
-    const auto answers = pair.watching.receive(pair.watcher, watch({"a:", "b:"}));
-    CHECK(answers.size() == 1 && answers[0].status == 0 && numberOf(answers[0]) == 0);
+  for (const char* replicaSet : {"1", "1 2"}) {
+    Pair pair(replicaSet);
+    const auto responses = pair.watching.receive(pair.watcher, watch({"a:", "b:"}));
+    CHECK(responses.size() == 1 && responses[0].status == 0 && numberOf(responses[0]) == 0);
 
     pair.writing.receive(pair.writer, set("a:1") + set("c:1") + encode({TOUCH, 1, bytesOf(uint64_t{5'000}), "a:1"}) +
                                           encode({INCREMENT, 1, std::string(24, '\0'), "b:1"}) +
                                           encode({DELETE, 1, "", "a:1"}) + encode({DELETE, 1, "", "a:missing"}) +
                                           get(1, "a:1"));
-    CHECK(pair.writing.worker().store().events().takeSleepers() == 1u << pair.watching.worker().store().place());
+    CHECK(pair.writing.worker().store().events().takeSleepers() == 1u << pair.watching.worker().store().workerIndex());
     const auto told = pair.watching.settled(pair.watcher);
     CHECK(told.size() == 1 && told[0].id == 0 && numberOf(told[0]) == 0);
     CHECK(told[0].value == event(WRITTEN, "a:1") + event(WRITTEN, "a:1") + event(WRITTEN, "b:1") +
@@ -187,7 +188,7 @@ TEST("a watcher is told that it lost events which a worker had begun to overwrit
   const auto write = [&](char letter) { pair.writing.receive(pair.writer, set(std::string(eventBytes - 3, letter))); };
   for (const char letter : {'a', 'b', 'c', 'd', 'e', 'f', 'g'}) write(letter);
   // The killed worker had overwritten the first two events with a part of a long one.
-  henge::EventRing& ring = view.eventRings[pair.writing.worker().store().place()];
+  henge::EventRing& ring = view.eventRings[pair.writing.worker().store().workerIndex()];
   ring.begun.store(ring.ended.load() + 3 * eventBytes);
   char* bytes = view.at(ring.events.load());
   memset(bytes + 7 * eventBytes, 'x', eventBytes);
@@ -226,8 +227,8 @@ TEST("a list of prefixes that is too long or malformed is refused") {
   Pair pair;
   const std::string broken = encode({WATCH, 9, "", "", std::string("\x05\x00x", 3)});
   for (const std::string& request : {watch(std::vector<std::string>(65, "a")), broken}) {
-    const auto answers = pair.watching.receive(pair.watcher, request);
-    CHECK(answers.size() == 1 && answers[0].status == static_cast<uint8_t>(henge::protocol::Status::REFUSED));
+    const auto responses = pair.watching.receive(pair.watcher, request);
+    CHECK(responses.size() == 1 && responses[0].status == static_cast<uint8_t>(henge::protocol::Status::REFUSED));
   }
 }
 

@@ -20,15 +20,15 @@ TEST("clients that do not read hold bounded memory, delay nobody, and get every 
     henge.socket().input += wire::get(id, mesh.key(1));
   }
   mesh.carry();
-  Engine& entry = mesh.host(1).engine;
-  CHECK(entry.counts().heldBytes < (20 << 20));
+  Engine& forwarder = mesh.host(1).engine;
+  CHECK(forwarder.counts().heldBytes < (20 << 20));
   CHECK(!redis.socket().isReadable && !henge.socket().isReadable);
   CHECK_TEXT(RedisClient(mesh).ask("INCR " + mesh.key(3)), ":1");
   redis.socket().room = henge.socket().room = SIZE_MAX;
   mesh.carry();
   CHECK(redis.replies() == Texts(READS, value));
-  const std::vector<wire::Response> answers = wire::responses(henge.socket().output);
-  CHECK(answers.size() == READS && answers.back().value == value);
+  const std::vector<wire::Response> responses = wire::parseResponses(henge.socket().output);
+  CHECK(responses.size() == READS && responses.back().value == value);
 }
 
 TEST("the entry stops reading from clients whose leader takes nothing, and goes on when it does") {
@@ -46,7 +46,7 @@ TEST("the entry stops reading from clients whose leader takes nothing, and goes 
   mesh.way(1, 2).holdsRequests = false;
   mesh.carry();
   CHECK(redis.replies() == Texts(WRITES, "+OK"));
-  CHECK(wire::responses(henge.socket().output).size() == WRITES && mesh.writes() == 2 * WRITES);
+  CHECK(wire::parseResponses(henge.socket().output).size() == WRITES && mesh.writes() == 2 * WRITES);
 }
 
 // ---- fairness ----
@@ -66,13 +66,13 @@ TEST("a small request waits for a few large answers, however many clients have a
     for (RedisClient& client : heavy) client.send(areKnown ? joined(Texts(8, commandOf({"GET", mesh.key(21)}))) : "");
     size_t carriedBytes = 0;
     mesh.alter = [&](std::string* bytes) { carriedBytes += bytes->size(); };
-    mesh.chunkBytes = 1 << 20;
+    mesh.bytesPerRead = 1 << 20;
     for (RedisClient& client : heavy) client.socket().input = reads;
-    while (carriedBytes < (areKnown ? 70 << 20 : 1 << 20)) CHECK(mesh.turn());
+    while (carriedBytes < (areKnown ? 70 << 20 : 1 << 20)) CHECK(mesh.iterate());
     redis.socket().input = commandOf({"SET", mesh.key(21), "1"});
     henge.socket().input = wire::set(1, mesh.key(23), "1");
     carriedBytes = 0;
-    while (redis.socket().output.empty() || henge.socket().output.empty()) CHECK(mesh.turn());
+    while (redis.socket().output.empty() || henge.socket().output.empty()) CHECK(mesh.iterate());
     CHECK(carriedBytes < 3 * Forwarder::AHEAD_BYTES_MAX);
     for (const RedisClient& client : heavy) mesh.host(1).engine.lost(client.connection);
     mesh.carry();
@@ -96,9 +96,9 @@ TEST("requests that wait for room keep their order and their deadlines, and did 
     mesh.way(1, 2).holdsRequests = false;
     mesh.carry();
     const std::string heard = client.heard();
-    CHECK(contains(heard, answer(1, isLost ? Status::NOT_READY : Status::OK)));
-    CHECK(contains(heard, answer(3, isLost ? Status::NOT_READY : Status::EXPIRED)));
-    CHECK_TEXT(others.back().heard(), answer(1, isLost ? Status::IN_DOUBT : Status::OK));
+    CHECK(contains(heard, responseText(1, isLost ? Status::NOT_READY : Status::OK)));
+    CHECK(contains(heard, responseText(3, isLost ? Status::NOT_READY : Status::EXPIRED)));
+    CHECK_TEXT(others.back().heard(), responseText(1, isLost ? Status::IN_DOUBT : Status::OK));
     CHECK_TEXT(RedisClient(mesh, 2).ask("GET " + mesh.key(1)), isLost ? "(nil)" : "ax");
   }
 }

@@ -17,10 +17,11 @@ std::string onlySlot(uint32_t slot) {
 // Node 2 leads all slots, and is to hand them over to node 3. Node 1 has no copy, and learns of that by MOVED only.
 struct Changing : Mesh {
   Changing() : Mesh({3, 1, WriteLevel::ONE, "2"}) {
-    rows::Epoch epoch = rows::epochOf(SLOTS, 2, 1, "2 3", false);
+    replica_sets::Epoch epoch = replica_sets::epochOf(SLOTS, 2, 1, "2 3", false);
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
-      epoch.roles[slot * ROW_MAX] = RowMark::HOME | RowMark::FORMER;
-      epoch.roles[slot * ROW_MAX + 1] = static_cast<uint8_t>(RowRole::RECEIVER) | RowMark::GOAL | RowMark::NEXT;
+      epoch.roles[slot * REPLICAS_MAX] = ReplicaMark::HOME | ReplicaMark::FORMER;
+      epoch.roles[slot * REPLICAS_MAX + 1] =
+          static_cast<uint8_t>(ReplicaRole::RECEIVER) | ReplicaMark::GOAL | ReplicaMark::NEXT;
     }
     install(epoch);
   }
@@ -37,9 +38,9 @@ struct Changing : Mesh {
 // ---- order ----
 
 TEST("a write that meets a sealed slot is not overtaken by later commands of its slot, and delays no other slot") {
-  for (const uint16_t entry : {uint16_t{1}, uint16_t{2}, uint16_t{3}}) {
+  for (const uint16_t forwarder : {uint16_t{1}, uint16_t{2}, uint16_t{3}}) {
     Changing mesh;
-    RedisClient client(mesh, entry);
+    RedisClient client(mesh, forwarder);
     const std::string k = mesh.key(0);
     mesh.seal(onlySlot(0));
     const std::string script = joined({"GET ", k, "; SET ", k, " 1; GET ", k, "; SET ", mesh.key(1), " other"});
@@ -68,7 +69,7 @@ TEST("counters count every command once and in order while their slots are seale
         const uint32_t its = random.below(2) == 0 ? slot : random.below(KEYS);
         client.socket().input += commandsOf("INCR " + mesh.key(its));
         expected.push_back(":" + std::to_string(++counts[its]));
-        if (random.below(4) == 0) mesh.turn();
+        if (random.below(4) == 0) mesh.iterate();
       }
       mesh.pass(10 * random.below(4));
     };
@@ -96,14 +97,14 @@ TEST("no command gets an error while a leader that is 400 ms late hands all its 
   for (int trip = 1; trip <= 12; trip++) {
     if (trip == 4) mesh.seal(EVERY_SLOT);
     if (trip == 6) mesh.take(EVERY_SLOT);
-    mesh.way(1, 2).holdsAnswers = true;
+    mesh.way(1, 2).holdsResponses = true;
     for (uint32_t slot = 0; slot < 8; slot++) {
       client.send(commandsOf("INCR " + mesh.key(slot) + "; GET " + mesh.key(slot)));
       expected.insert(expected.end(), {":" + std::to_string(trip), std::to_string(trip)});
     }
     if (trip == 4) mesh.give(EVERY_SLOT);
     mesh.pass(400);
-    mesh.way(1, 2).holdsAnswers = false;
+    mesh.way(1, 2).holdsResponses = false;
     mesh.carry();
   }
   CHECK(client.replies() == expected);
@@ -127,8 +128,8 @@ TEST("a command whose slot has no leader for five seconds gets an error that inv
 // ---- batches of several slots ----
 
 // Slots share batches once a client's answers are known to be small.
-RedisClient withSmallAnswers(Mesh& mesh, uint16_t entry = 1) {
-  RedisClient client(mesh, entry);
+RedisClient withSmallResponses(Mesh& mesh, uint16_t forwarder = 1) {
+  RedisClient client(mesh, forwarder);
   for (int i = 0; i < 100; i++) client.ask("STRLEN " + mesh.key(1));
   return client;
 }
@@ -150,7 +151,7 @@ size_t framesOfPipeline(Mesh& mesh, RedisClient& client) {
 
 TEST("a pipeline travels in one frame while its answers are small, and each command is counted") {
   Mesh mesh({2, 1, WriteLevel::ONE, "2"});
-  RedisClient client = withSmallAnswers(mesh);
+  RedisClient client = withSmallResponses(mesh);
   const uint64_t before[] = {mesh.host(1).engine.counts().forwarded, mesh.total(&Counters::requests)};
   CHECK(framesOfPipeline(mesh, client) == 1);
   CHECK(mesh.host(1).engine.counts().forwarded == before[0] + 16 && mesh.total(&Counters::requests) == before[1] + 16);
@@ -160,9 +161,9 @@ TEST("a pipeline travels in one frame while its answers are small, and each comm
 }
 
 TEST("a refusal within a shared batch delays no other slot, and every command runs once and in order") {
-  for (const uint16_t entry : {uint16_t{1}, uint16_t{2}}) {
+  for (const uint16_t forwarder : {uint16_t{1}, uint16_t{2}}) {
     Changing mesh;
-    RedisClient client = withSmallAnswers(mesh, entry);
+    RedisClient client = withSmallResponses(mesh, forwarder);
     mesh.seal(onlySlot(0));
     std::string script = "STRLEN " + mesh.key(3);
     for (const uint32_t slot : {1u, 0u, 2u, 0u, 1u, 2u}) script += "; INCR " + mesh.key(slot);
@@ -177,8 +178,8 @@ TEST("a refusal within a shared batch delays no other slot, and every command ru
 
 TEST("a lost shared batch leaves its writes in doubt, and repeats the reads that no write of their slot follows") {
   Mesh mesh({2, 1, WriteLevel::ONE, "2"});
-  RedisClient client = withSmallAnswers(mesh);
-  mesh.way(1, 2).holdsAnswers = true;
+  RedisClient client = withSmallResponses(mesh);
+  mesh.way(1, 2).holdsResponses = true;
   const std::string k = mesh.key(1);
   client.ask(joined({"GET ", mesh.key(0), "; GET ", k, "; INCR ", mesh.key(2), "; INCR ", k, "; GET ", k}));
   mesh.cut(mesh.way(1, 2));
@@ -197,7 +198,7 @@ TEST("an increment whose answer is lost with the forwarding connection does not 
     Mesh mesh({2});
     RedisClient redis(mesh);
     HengeClient henge(mesh, 2);
-    (hasRun ? mesh.way(1, 2).holdsAnswers : mesh.way(1, 2).holdsRequests) = true;
+    (hasRun ? mesh.way(1, 2).holdsResponses : mesh.way(1, 2).holdsRequests) = true;
     redis.ask("INCR " + mesh.key(1) + "; GET " + mesh.key(3) + "; MSET " + mesh.key(0) + " v " + mesh.key(5) + " v");
     henge.send(append(1, mesh.key(7)) + wire::get(2, mesh.key(7)));
     mesh.cut(mesh.way(1, 2));
@@ -206,7 +207,7 @@ TEST("an increment whose answer is lost with the forwarding connection does not 
     const Texts replies = redis.replies();
     CHECK(replies.size() == 3 && replies[1] == "(nil)");
     CHECK(contains(replies[0], "may have been applied") && contains(replies[2], "may have been applied"));
-    CHECK_TEXT(henge.heard(), answer(1, Status::IN_DOUBT) + answer(2, Status::NOT_READY));
+    CHECK_TEXT(henge.heard(), responseText(1, Status::IN_DOUBT) + responseText(2, Status::NOT_READY));
     CHECK_TEXT(redis.ask("MGET " + mesh.key(1) + " " + mesh.key(7)), hasRun ? "[1,x]" : "[(nil),(nil)]");
     CHECK(mesh.host(1).engine.session().waiting() == 0);
   }
@@ -219,7 +220,7 @@ TEST("with connections cut at random, every confirmed write is there once, and n
   constexpr uint32_t WRITES = 1'500;
   for (uint32_t i = 0; i < WRITES; i++) {
     client.socket().input += commandOf({"APPEND", mesh.key(i % 6), std::to_string(i) + " "});
-    if (random.below(3) == 0) mesh.turn();
+    if (random.below(3) == 0) mesh.iterate();
     if (random.below(20) == 0) mesh.pass(10);
     if (random.below(30) == 0) mesh.cut(mesh.way(1, static_cast<uint16_t>(2 + random.below(2))));
     if (random.below(5) == 0) mesh.redial();
@@ -247,7 +248,7 @@ TEST("with connections cut at random, every confirmed write is there once, and n
 TEST("a node that stays silent is given up after six seconds") {
   Mesh mesh({2});
   RedisClient client(mesh);
-  mesh.way(1, 2).holdsAnswers = true;
+  mesh.way(1, 2).holdsResponses = true;
   client.ask("INCR " + mesh.key(1));
   mesh.pass(5'800);
   CHECK_TEXT(client.heard(), "");
@@ -261,8 +262,8 @@ TEST("the entry checks the rights of a forwarded request, and a node passes none
   HengeClient client(mesh, 2, std::make_shared<const Rights>(rights));
   client.send(append(1, mesh.key(1)) + wire::get(2, mesh.key(4)));
   client.send(wire::get(3, mesh.key(1)) + wire::get(4, mesh.key(2)));
-  CHECK_TEXT(client.heard(), answer(1, Status::REFUSED) + answer(2, Status::REFUSED) + answer(3, Status::NOT_FOUND) +
-                                 answer(4, Status::MOVED));
+  CHECK_TEXT(client.heard(), responseText(1, Status::REFUSED) + responseText(2, Status::REFUSED) +
+                                 responseText(3, Status::NOT_FOUND) + responseText(4, Status::MOVED));
   CHECK(mesh.host(1).engine.counts().forwarded == 2 && mesh.host(2).engine.counts().forwarded == 0);
 }
 
@@ -276,7 +277,7 @@ TEST("the entry keeps a request from a target that lacks its feature, and forwar
     client.send(wire::encode({wire::TOUCH, 2, std::string(24, 0), "key", "", Flag::IF_VERSION}));
     client.send(wire::encode({wire::TOUCH, 3, std::string(8, 0), "key"}));
     const Status conditional = isOld ? Status::UNSUPPORTED : Status::VERSION_MISMATCH;
-    CHECK_TEXT(client.heard(), answer(2, conditional) + answer(3, Status::OK));
+    CHECK_TEXT(client.heard(), responseText(2, conditional) + responseText(3, Status::OK));
   }
 }
 
@@ -289,7 +290,7 @@ TEST("a forwarded write shows an item's wrapper only to a user who may read") {
     client.send(wire::encode({wire::SET, 1, std::string(8, 0), mesh.key(1), head, 0, 0, protocol::Encoding::CHUNKED}));
     client.heard();
     client.send(wire::encode({wire::DELETE, 2, "", mesh.key(1), "", protocol::RequestFlag::WANT_WRAPPER}));
-    CHECK(wire::onlyOf(wire::responses(client.socket().output), Status::OK, 2).empty() == (roles == Role::WRITE));
+    CHECK(wire::onlyOf(wire::parseResponses(client.socket().output), Status::OK, 2).empty() == (roles == Role::WRITE));
   }
 }
 
@@ -300,7 +301,7 @@ struct Losing : Changing {
   Losing(const std::string& before, const std::string& lost, bool hasRun) {
     client.ask(before);
     pass(10);
-    (hasRun ? way(1, 2).holdsAnswers : way(1, 2).holdsRequests) = true;
+    (hasRun ? way(1, 2).holdsResponses : way(1, 2).holdsRequests) = true;
     client.ask(lost);
   }
   std::string other(const std::string& script) { return RedisClient(*this, 3).ask(script); }
@@ -487,7 +488,7 @@ TEST("requests that a farewell leaves unanswered did not run, and go to the next
   mesh.pass(100);
   stopping.sayFarewell("for clients");
   mesh.carry();
-  CHECK_TEXT(henge.heard(), answer(1, Status::NOT_READY) + answer(2, Status::NOT_READY));
+  CHECK_TEXT(henge.heard(), responseText(1, Status::NOT_READY) + responseText(2, Status::NOT_READY));
   CHECK(stopping.counts().forwarders == 0 && mesh.total(&Counters::protocolErrors) == 0);
   CHECK(mesh.host(2).memory.stats().items == 0);
   mesh.seal(EVERY_SLOT);
@@ -497,13 +498,13 @@ TEST("requests that a farewell leaves unanswered did not run, and go to the next
   CHECK_TEXT(redis.heard(), ":1");
   HengeClient byKey(mesh, 0);
   byKey.send(append(1, mesh.key(1)) + append(2, mesh.key(1)));
-  CHECK_TEXT(byKey.heard(), answer(1, Status::NOT_READY) + answer(2, Status::OK));
+  CHECK_TEXT(byKey.heard(), responseText(1, Status::NOT_READY) + responseText(2, Status::OK));
 }
 
 TEST("a node that stops without a farewell leaves its writes in doubt") {
   Mesh mesh({3, 2, WriteLevel::QUORUM});
   RedisClient client(mesh);
-  mesh.link(2, 3).holdsAnswers = true;
+  mesh.link(2, 3).holdsResponses = true;
   client.ask("INCR " + mesh.key(1));
   Engine& stopping = mesh.host(2).engine;
   stopping.dismissClients();
@@ -540,12 +541,12 @@ TEST("a client that has closed its side, or sent QUIT, still gets the replies of
   Mesh mesh({2});
   RedisClient closing(mesh);
   RedisClient quitting(mesh);
-  mesh.way(1, 2).holdsAnswers = true;
+  mesh.way(1, 2).holdsResponses = true;
   closing.ask("INCR " + mesh.key(1));
   quitting.ask("INCR " + mesh.key(1) + "; QUIT; INCR " + mesh.key(1));
   mesh.host(1).engine.finished(closing.connection);
   mesh.pass(2'000);
-  mesh.way(1, 2).holdsAnswers = false;
+  mesh.way(1, 2).holdsResponses = false;
   mesh.carry();
   CHECK_TEXT(closing.heard() + " " + quitting.heard(), ":1 :2; +OK");
   CHECK(closing.socket().isEnded && quitting.socket().isEnded && mesh.writes() == 2);
@@ -601,7 +602,7 @@ TEST("DBSIZE and KEYS count every key once if its slot changes its leader while 
   const size_t keys = spread(mesh, counting).size();
   counting.socket().input = commandsOf("DBSIZE");
   listing.socket().input = commandsOf("KEYS *");
-  for (int i = 0; i < 6; i++) mesh.turn();
+  for (int i = 0; i < 6; i++) mesh.iterate();
   CHECK(counting.heard().empty() && listing.heard().empty());
   mesh.seal(EVERY_SLOT);
   mesh.give(EVERY_SLOT);

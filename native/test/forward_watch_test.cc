@@ -30,9 +30,9 @@ struct Watching : HengeClient {
   // Takes the answers, and the keys of the events.
   std::string told() {
     std::string all;
-    for (const wire::Response& frame : wire::responses(std::exchange(socket().output, {}))) {
+    for (const wire::Response& frame : wire::parseResponses(std::exchange(socket().output, {}))) {
       if (frame.extras.empty()) {
-        all += answer(frame.id, static_cast<Status>(frame.status));
+        all += responseText(frame.id, static_cast<Status>(frame.status));
         continue;
       }
       const auto number = load<uint64_t>(frame.extras.data());
@@ -77,10 +77,10 @@ TEST("a WATCH is answered only by a WATCH that the target got after it") {
   Behind mesh;
   Watching early(mesh);
   Watching late(mesh);
-  mesh.way(1, 2).holdsAnswers = true;
+  mesh.way(1, 2).holdsResponses = true;
   CHECK_TEXT(early.watch({"a"}), "");
   CHECK_TEXT(late.watch({"a"}), "");
-  mesh.way(1, 2).holdsAnswers = false;
+  mesh.way(1, 2).holdsResponses = false;
   mesh.way(1, 2).holdsRequests = true;
   mesh.pass(100);
   CHECK_TEXT(early.told(), "watching ");
@@ -119,7 +119,7 @@ TEST("a lost or silent forwarding connection ends the watches, and clients can w
     mesh.write("a1");
     mesh.pass(Forwarder::PROBE_MS + henge::Routes::FAILOVER_MS_MIN + Forwarder::SILENCE_MARGIN_MS + 200);
     CHECK_TEXT(client.told(), "a1 ");
-    mesh.way(1, 2).holdsAnswers = true;
+    mesh.way(1, 2).holdsResponses = true;
     if (isSilent) {
       mesh.pass(Forwarder::PROBE_MS + henge::Routes::FAILOVER_MS_MIN + Forwarder::SILENCE_MARGIN_MS + 200);
       CHECK_TEXT(client.told(), "ended ");
@@ -127,9 +127,9 @@ TEST("a lost or silent forwarding connection ends the watches, and clients can w
       CHECK_TEXT(client.watch({"a"}), "");
       mesh.cut(mesh.way(1, 2));
       mesh.carry();
-      CHECK_TEXT(client.told(), "ended " + answer(9, Status::NOT_READY));
+      CHECK_TEXT(client.told(), "ended " + responseText(9, Status::NOT_READY));
     }
-    CHECK_TEXT(client.watch({"a"}), answer(9, Status::NOT_READY));
+    CHECK_TEXT(client.watch({"a"}), responseText(9, Status::NOT_READY));
     mesh.redial();
     CHECK_TEXT(client.watch({"a"}), "watching ");
     mesh.write("a2");
@@ -177,14 +177,14 @@ TEST("the entry refuses a WATCH without the feature, without a target, beyond th
   for (const uint16_t target : {uint16_t{0}, uint16_t{2}}) {
     HengeClient client(mesh, target, nullptr, target == 0 ? protocol::Feature::FORWARD_WATCH : 0);
     client.send(wire::encode({wire::WATCH, 9, "", "", std::string(2, '\0')}));
-    CHECK_TEXT(client.heard(), answer(9, Status::REFUSED));
+    CHECK_TEXT(client.heard(), responseText(9, Status::REFUSED));
   }
-  CHECK_TEXT(Watching(mesh).watch(Texts(65, "a")), answer(9, Status::REFUSED));
+  CHECK_TEXT(Watching(mesh).watch(Texts(65, "a")), responseText(9, Status::REFUSED));
   const auto rights = std::make_shared<Rights>();
   rights->roles = protocol::UserRole::READ;
   rights->prefixes = {"mine:"};
   Watching user(mesh, rights);
-  CHECK_TEXT(user.watch({"m"}), answer(9, Status::REFUSED));
+  CHECK_TEXT(user.watch({"m"}), responseText(9, Status::REFUSED));
   CHECK(mesh.watchersAt(1) == 0 && mesh.watchersAt(2) == 0);
   CHECK_TEXT(Watching(mesh).watch({""}) + user.watch({"mine:"}), "watching watching ");
   for (const char* key : {"theirs:1", "mine:1"}) mesh.write(key);

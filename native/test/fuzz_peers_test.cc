@@ -28,7 +28,7 @@ namespace {
 
 // On keys, of clients and from leaders. About a million frames come with them.
 constexpr uint64_t REQUESTS = 800'000;
-constexpr uint32_t FRAMES_PER_CHUNK_MAX = 40;
+constexpr uint32_t FRAMES_PER_READ_MAX = 40;
 constexpr uint32_t KEYS = 64;
 constexpr uint32_t CLIENTS = 3;
 constexpr uint32_t PEERS = 2;
@@ -40,7 +40,7 @@ const std::string ALL_SLOTS(henge::protocol::SLOTS / 8, static_cast<char>(0xff))
 struct Client {
   int32_t connection = -1;
   uint32_t nextId = 1;
-  std::set<uint32_t> unanswered;
+  std::set<uint32_t> outstanding;
   bool isPaused = false;
 };
 
@@ -74,7 +74,7 @@ class Fuzzer {
           break;
         case 2:
         case 3:
-          answerOn(peer);
+          respondOn(peer);
           break;
         case 4:
           happen(peer);
@@ -86,7 +86,7 @@ class Fuzzer {
       takeOwed();
       resumeClients();
       node_.session().takeControl();
-      node_.session().leader().takeAnswers();
+      node_.session().leader().takeReplies();
     }
     finish();
   }
@@ -117,13 +117,13 @@ class Fuzzer {
 
   void install(uint32_t epoch) {
     epoch_ = epoch;
-    rows::Epoch made = rows::epochOf(henge::protocol::SLOTS, epoch, 3, "1 2 3", false);
+    replica_sets::Epoch made = replica_sets::epochOf(henge::protocol::SLOTS, epoch, 3, "1 2 3", false);
     for (uint32_t slot = 0; slot < henge::protocol::SLOTS; slot++) {
       const bool isLedHere = (slot + (random_.below(16) == 0 ? 1 : 0)) % 2 == 0;
       if (!isLedHere) made.set(slot, "2 1 3");
     }
     CHECK(node_.copies().slots.install(made.installation()));
-    node_.copies().slots.finishTakeOver(epoch, ALL_SLOTS, 0);
+    node_.copies().slots.finishFailover(epoch, ALL_SLOTS, 0);
   }
 
   void linkUp(Peer& peer) {
@@ -140,9 +140,9 @@ class Fuzzer {
   }
 
   void sayAsClient(Client& client) {
-    if (client.isPaused || client.unanswered.size() > UNHEARD_MAX) return;
+    if (client.isPaused || client.outstanding.size() > UNHEARD_MAX) return;
     std::string bytes;
-    for (uint32_t count = 1 + random_.below(FRAMES_PER_CHUNK_MAX); count > 0; count--) bytes += request(client);
+    for (uint32_t count = 1 + random_.below(FRAMES_PER_READ_MAX); count > 0; count--) bytes += request(client);
     send(client, bytes);
   }
 
@@ -164,7 +164,7 @@ class Fuzzer {
 
   std::string request(Client& client) {
     const uint32_t id = client.nextId++;
-    client.unanswered.insert(id);
+    client.outstanding.insert(id);
     const auto level = static_cast<uint8_t>(random_.below(3));
     const auto deadlineMs = static_cast<uint16_t>(random_.below(2) * 500);
     const std::string ttl = bytesOf(uint64_t{random_.below(3) * 1'000});
@@ -186,17 +186,17 @@ class Fuzzer {
   void hear(int32_t connection, std::string_view output) {
     for (Client& client : clients_) {
       if (client.connection != connection) continue;
-      for (const wire::Response& response : wire::responses(output)) {
+      for (const wire::Response& response : wire::parseResponses(output)) {
         CHECK(response.status <= static_cast<uint8_t>(Status::NOT_IN_SYNC));
-        CHECK(client.unanswered.erase(response.id) == 1);
-        answers_[response.status]++;
+        CHECK(client.outstanding.erase(response.id) == 1);
+        responses_[response.status]++;
       }
     }
   }
 
   void sayAsPeer(Peer& peer) {
     std::string bytes;
-    for (uint32_t count = 1 + random_.below(FRAMES_PER_CHUNK_MAX); count > 0; count--) bytes += spoil(frame(peer));
+    for (uint32_t count = 1 + random_.below(FRAMES_PER_READ_MAX); count > 0; count--) bytes += spoil(frame(peer));
     execute(peer.inbound, bytes, [&peer, this] { reopen(peer); });
   }
 
@@ -260,13 +260,13 @@ class Fuzzer {
     return bytes;
   }
 
-  void answerOn(Peer& peer) {
+  void respondOn(Peer& peer) {
     std::string bytes;
     while (!peer.asked.empty() && bytes.size() < 4'096) {
       // Now and then one answer covers several requests. That is valid if it is OK and all of them are writes.
       const size_t skipped = random_.below(8) == 0 ? random_.below(static_cast<uint32_t>(peer.asked.size())) : 0;
       peer.asked.erase(peer.asked.begin(), peer.asked.begin() + static_cast<std::ptrdiff_t>(skipped));
-      bytes += spoil(answer(random_.below(500) == 0 ? random_.word() : peer.asked.front()));
+      bytes += spoil(responseTo(random_.below(500) == 0 ? random_.word() : peer.asked.front()));
       peer.asked.pop_front();
     }
     execute(peer.link, bytes, [&peer, this] {
@@ -275,7 +275,7 @@ class Fuzzer {
     });
   }
 
-  std::string answer(uint32_t id) {
+  std::string responseTo(uint32_t id) {
     constexpr std::array<Status, 6> REFUSALS = {Status::VERSION_MISMATCH, Status::EXISTS, Status::STALE,
                                                 Status::NEED_FULL, Status::BUSY, Status::OUT_OF_MEMORY};
     const Status status = random_.below(2) == 0 ? Status::OK : REFUSALS[random_.below(REFUSALS.size())];
@@ -355,11 +355,11 @@ class Fuzzer {
     endWaits();
     CHECK(!resumeClients());
     endWaits();
-    for (const Client& client : clients_) CHECK(client.unanswered.empty());
+    for (const Client& client : clients_) CHECK(client.outstanding.empty());
     // All outcomes must be frequent, or the test would only show refusals.
     for (const Status status :
          {Status::OK, Status::NOT_FOUND, Status::MOVED, Status::NOT_ENOUGH_REPLICAS, Status::NOT_READY}) {
-      CHECK(answers_[static_cast<size_t>(status)] > REQUESTS / 1'000);
+      CHECK(responses_[static_cast<size_t>(status)] > REQUESTS / 1'000);
     }
     CHECK(held_ > REQUESTS / 1'000);
   }
@@ -369,7 +369,7 @@ class Fuzzer {
   uint32_t epoch_ = 1;
   std::array<Client, CLIENTS> clients_;
   std::array<Peer, PEERS> peers_;
-  std::array<uint64_t, 256> answers_{};  // by status
+  std::array<uint64_t, 256> responses_{};  // by status
   uint64_t held_ = 0;
 };
 

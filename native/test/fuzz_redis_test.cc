@@ -31,7 +31,7 @@ void mutate(Random& random, std::string* bytes) {
 constexpr size_t WORD_BYTES_MAX = 40;
 
 // What the parser finds in these bytes if they come in chunks of at most this size.
-std::string parsedOf(std::string_view bytes, Random& random, uint32_t chunkBytesMax) {
+std::string parsedOf(std::string_view bytes, Random& random, uint32_t blockBytesMax) {
   std::string found;
   std::string waiting;
   std::string unquoted;
@@ -39,9 +39,9 @@ std::string parsedOf(std::string_view bytes, Random& random, uint32_t chunkBytes
   redis::Words words;
   resp::LargeCommand large;
   while (!bytes.empty()) {
-    const std::string_view chunk = bytes.substr(0, 1 + random.below(chunkBytesMax));
-    bytes.remove_prefix(chunk.size());
-    for (waiting += chunk;;) {
+    const std::string_view block = bytes.substr(0, 1 + random.below(blockBytesMax));
+    bytes.remove_prefix(block.size());
+    for (waiting += block;;) {
       const std::vector<char> moved(waiting.begin(), waiting.end());
       const resp::Limits limits{WORD_BYTES_MAX, 300, false, false, 20};
       const resp::Parsed parsed = resp::parse({moved.data(), moved.size()}, limits, &progress, &words, &unquoted);
@@ -95,8 +95,8 @@ TEST("any split of valid bytes gives the commands that were sent") {
   for (int round = 0; round < 500; round++) {
     std::string expected;
     const std::string bytes = streamOf(random, &expected);
-    for (const uint32_t chunkBytesMax : {1U, 20U, UINT32_MAX})
-      CHECK(parsedOf(bytes, random, chunkBytesMax) == expected);
+    for (const uint32_t blockBytesMax : {1U, 20U, UINT32_MAX})
+      CHECK(parsedOf(bytes, random, blockBytesMax) == expected);
   }
 }
 
@@ -217,8 +217,8 @@ TEST("an HTTP request of any method runs nothing") {
   const Texts methods = split("GET HEAD POST PUT DELETE OPTIONS PATCH CONNECT TRACE PRI SET set MULTI * *0 *1 '", ' ');
   for (const std::string& method : methods) {
     for (const std::string& target : Texts{"/", "*", "/'", "/\"", "/" + std::string(70'000, 'p')}) {
-      for (const size_t chunkBytes : {size_t{1} + target.size() / 16, size_t{1} << 20}) {
-        mesh.chunkBytes = chunkBytes;
+      for (const size_t bytesPerRead : {size_t{1} + target.size() / 16, size_t{1} << 20}) {
+        mesh.bytesPerRead = bytesPerRead;
         RedisClient client(mesh);
         client.send(joined({method, " ", target, " HTTP/1.1\r\nSET c 1\r\nHost: localhost\r\n", body}));
         const Texts replies = client.replies();
@@ -302,7 +302,7 @@ TEST("random commands give the same replies through three nodes, in any chunks, 
     std::vector<Texts> sent(40);
     std::string bytes;
     for (Texts& words : sent) bytes += commandOf(words = commands.next());
-    three.chunkBytes = 50 + commands.random.below(5'000);
+    three.bytesPerRead = 50 + commands.random.below(5'000);
     three.readingNs = commands.random.below(2) * 30'000;
     direct.send(bytes);
     forwarded.send(bytes);
@@ -354,7 +354,7 @@ TEST("clients that send mutated commands and leave at any moment harm no other c
     const int32_t connection = RedisClient(mesh).connection;
     std::string& input = mesh.host(1).sockets[connection].input = commands.bytes(10);
     if (random.below(2) == 0) mutate(random, &input);
-    for (uint32_t turns = random.below(8); turns > 0; turns--) mesh.turn();
+    for (uint32_t iterations = random.below(8); iterations > 0; iterations--) mesh.iterate();
     if (random.below(2) == 0) engine.finished(connection);
     else engine.lost(connection);
     CHECK_TEXT(honest.ask("INCR " + mesh.key(1, "honest")), ":" + std::to_string(round));
@@ -374,7 +374,7 @@ TEST("clients on channels get whole replies and messages, and leave nothing behi
   for (int round = 0; round < 300; round++) {
     Host& host = mesh.worker(static_cast<uint16_t>(1 + random.below(2)), 0);
     RedisClient client(mesh, host);
-    mesh.chunkBytes = 50 + random.below(5'000);
+    mesh.bytesPerRead = 50 + random.below(5'000);
     mesh.readingNs = random.below(2) * 30'000;
     for (int i = 0; i < 30; i++) client.socket().input += commandOf(commands.nextOnChannels());
     if (random.below(2) == 0) {
@@ -382,7 +382,7 @@ TEST("clients on channels get whole replies and messages, and leave nothing behi
       const Texts replies = client.replies();
       CHECK_TEXT(replies.back(), "last");
     }
-    for (uint32_t turns = random.below(8); turns > 0; turns--) mesh.turn();
+    for (uint32_t iterations = random.below(8); iterations > 0; iterations--) mesh.iterate();
     host.engine.lost(client.connection);
     host.sockets.erase(client.connection);
     mesh.carry();
@@ -426,12 +426,12 @@ TEST("every batch of a broken node gets one answer, and leaves the store sound")
   if (lua::loadLibrary()) mesh.enableScripts();
   Commands commands(mesh, "", true);
   Wire& way = mesh.way(2, 1);
-  way.holdsAnswers = true;
+  way.holdsResponses = true;
   Socket& socket = mesh.host(1).sockets[way.there];
   for (uint32_t id = 1; id <= 3'000; id++) {
     appendTasks(&socket.input, id, static_cast<uint8_t>(commands.random.below(5)), batchOf(mesh, commands));
     mesh.carry();
-    wire::onlyOf(wire::responses(std::exchange(socket.output, {})), Status::OK, id);
+    wire::onlyOf(wire::parseResponses(std::exchange(socket.output, {})), Status::OK, id);
   }
   CHECK(mesh.writes() > 300);
   mesh.audit();

@@ -26,7 +26,7 @@ using wire::Node;
 namespace {
 
 constexpr uint64_t REQUESTS = 1'100'000;
-constexpr uint32_t FRAMES_PER_CHUNK_MAX = 40;
+constexpr uint32_t FRAMES_PER_READ_MAX = 40;
 constexpr size_t CONNECTIONS = 8;
 // Calls of execute() in a row that may leave something over. If a session needs more, it hangs.
 constexpr uint32_t EXECUTES_MAX = 100'000;
@@ -63,7 +63,7 @@ class Fuzzer {
       }
       if (random_.below(50) == 0) node_.session().greet(peer.connection, static_cast<uint8_t>(random_.below(2)));
       std::string bytes;
-      const uint32_t count = 1 + random_.below(FRAMES_PER_CHUNK_MAX);
+      const uint32_t count = 1 + random_.below(FRAMES_PER_READ_MAX);
       for (uint32_t i = 0; i < count; i++) bytes += peer.isHonest ? honestFrame(peer) : hostileFrame(peer);
       deliver(peer, bytes);
       node_.session().takeControl();
@@ -188,10 +188,10 @@ class Fuzzer {
     }
   }
 
-  void execute(Peer& peer, std::string_view chunk) {
-    const std::string output = node_.execute(peer.connection, chunk);
+  void execute(Peer& peer, std::string_view block) {
+    const std::string output = node_.execute(peer.connection, block);
     checkMarks(peer, output);
-    for (const wire::Response& response : wire::responses(output)) {
+    for (const wire::Response& response : wire::parseResponses(output)) {
       const auto status = static_cast<Status>(response.status);
       CHECK(status <= Status::NOT_TEXT || status == Status::QUEUED);
       if (!peer.isHonest) continue;

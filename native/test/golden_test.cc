@@ -9,7 +9,7 @@
 #include "wire_support.h"
 
 using namespace wire;
-using henge::Answer;
+using henge::OperationResult;
 using henge::Operation;
 using henge::OutputFlag::CLOSE;
 using henge::protocol::Opcode;
@@ -20,7 +20,7 @@ namespace Hint = henge::protocol::Hint;
 namespace {
 
 // The point in a connection's life at which the opcode may be sent.
-henge::Gate::Expects turnOf(uint32_t opcode) {
+henge::Gate::Expects expectationOf(uint32_t opcode) {
   if (opcode == static_cast<uint32_t>(Opcode::HELLO)) return henge::Gate::Expects::HELLO;
   if (opcode == static_cast<uint32_t>(Opcode::AUTHENTICATE)) return henge::Gate::Expects::PROOF;
   return henge::Gate::Expects::REQUESTS;
@@ -45,9 +45,9 @@ std::map<std::string, std::string> encodeAll() {
   const auto status = [&out](uint32_t id, Status given) {
     return std::string(out, henge::encodeStatus(out, id, given));
   };
-  const auto answer = [&out](uint32_t id, const Operation& operation, const Answer& given) {
+  const auto response = [&out](uint32_t id, const Operation& operation, const OperationResult& given) {
     memcpy(henge::valuePlace(out, operation), "Lagos", 5);
-    return std::string(out, henge::encodeAnswer(out, id, operation, given));
+    return std::string(out, henge::encodeResponse(out, id, operation, given));
   };
   const auto scan = [&out](uint32_t id, uint64_t next, const std::string& keys) {
     memcpy(henge::keysPlace(out), keys.data(), keys.size());
@@ -63,7 +63,7 @@ std::map<std::string, std::string> encodeAll() {
       operation(Opcode::GET, henge::ReadLevel::DEGRADED | Flag::WANT_META | Flag::COMPARED);
   // The answer with the item "city:3", and with changes.
   const auto lagos = [](Status given, int hints = 0, uint64_t ttlMs = 59'000, uint32_t epoch = 0) {
-    Answer made = henge::answerOf(given);
+    OperationResult made = henge::resultWith(given);
     made.hints = static_cast<uint8_t>(hints);
     made.encoding = Encoding::UTF8;
     made.valueBytes = 5;
@@ -73,7 +73,7 @@ std::map<std::string, std::string> encodeAll() {
     return made;
   };
   const auto number = [](int64_t given, uint8_t encoding) {
-    Answer made;
+    OperationResult made;
     made.number = given;
     made.encoding = encoding;
     return made;
@@ -89,23 +89,23 @@ std::map<std::string, std::string> encodeAll() {
   const char* const refusal = "IF_ABSENT and IF_VERSION exclude each other";
   return {
       {"noop-answer", status(2, Status::OK)},
-      {"get-answer", answer(3, get, lagos(Status::OK))},
-      {"get-answer-with-meta", answer(4, getWithMeta, lagos(Status::OK))},
-      {"get-answer-degraded", answer(23, get, lagos(Status::OK, Hint::DEGRADED))},
+      {"get-answer", response(3, get, lagos(Status::OK))},
+      {"get-answer-with-meta", response(4, getWithMeta, lagos(Status::OK))},
+      {"get-answer-degraded", response(23, get, lagos(Status::OK, Hint::DEGRADED))},
       {"get-answer-compared",
-       answer(23, getCompared, lagos(Status::OK, Hint::DEGRADED | Hint::LACKING, 59'000, 8))},
-      {"not-found", answer(3, get, lagos(Status::NOT_FOUND))},
-      {"not-found-with-version", answer(4, getWithMeta, lagos(Status::NOT_FOUND, 0, 0))},
-      {"lease", answer(20, getLeased, lagos(Status::NOT_FOUND, 0, 10'000))},
-      {"lease-of-another", answer(20, getLeased, lagos(Status::NOT_FOUND, Hint::LOADING, 9'900))},
-      {"moved", answer(3, getWithMeta, lagos(Status::MOVED, 0, 59'000, 8))},
-      {"set-answer", answer(8, operation(Opcode::SET), lagos(Status::OK))},
-      {"exists", answer(10, operation(Opcode::SET), lagos(Status::EXISTS))},
-      {"version-mismatch", answer(11, operation(Opcode::SET, Flag::WANT_META), lagos(Status::VERSION_MISMATCH))},
-      {"increment-answer", answer(15, operation(Opcode::INCREMENT), number(105, Encoding::INTEGER))},
-      {"append-answer", answer(17, operation(Opcode::APPEND), number(9, Encoding::BYTES))},
-      {"lock-queued", answer(30, operation(Opcode::LOCK, Flag::WANT_META), lagos(Status::QUEUED))},
-      {"unlock-answer", answer(31, operation(Opcode::UNLOCK), number(4, Encoding::BYTES))},
+       response(23, getCompared, lagos(Status::OK, Hint::DEGRADED | Hint::LACKING, 59'000, 8))},
+      {"not-found", response(3, get, lagos(Status::NOT_FOUND))},
+      {"not-found-with-version", response(4, getWithMeta, lagos(Status::NOT_FOUND, 0, 0))},
+      {"lease", response(20, getLeased, lagos(Status::NOT_FOUND, 0, 10'000))},
+      {"lease-of-another", response(20, getLeased, lagos(Status::NOT_FOUND, Hint::LOADING, 9'900))},
+      {"moved", response(3, getWithMeta, lagos(Status::MOVED, 0, 59'000, 8))},
+      {"set-answer", response(8, operation(Opcode::SET), lagos(Status::OK))},
+      {"exists", response(10, operation(Opcode::SET), lagos(Status::EXISTS))},
+      {"version-mismatch", response(11, operation(Opcode::SET, Flag::WANT_META), lagos(Status::VERSION_MISMATCH))},
+      {"increment-answer", response(15, operation(Opcode::INCREMENT), number(105, Encoding::INTEGER))},
+      {"append-answer", response(17, operation(Opcode::APPEND), number(9, Encoding::BYTES))},
+      {"lock-queued", response(30, operation(Opcode::LOCK, Flag::WANT_META), lagos(Status::QUEUED))},
+      {"unlock-answer", response(31, operation(Opcode::UNLOCK), number(4, Encoding::BYTES))},
       {"scan-answer", scan(18, 4096, key3 + key4)},
       {"watch-answer", scan(22, 0, "")},
       {"events", scan(0, 0, '\0' + key3 + '\1' + key4)},
@@ -128,7 +128,7 @@ std::map<std::string, std::string> encodeAll() {
 TEST("every golden request is parsed into the described operation") {
   for (const Vector& vector : vectors("requests")) {
     const std::string bytes = unhex(vector.at("hex"));
-    const henge::Gate gate{turnOf(number(vector, "opcode")), true, henge::frameBytesMax(VALUE_BYTES_MAX)};
+    const henge::Gate gate{expectationOf(number(vector, "opcode")), true, henge::frameBytesMax(VALUE_BYTES_MAX)};
     henge::Request request;
     henge::Operation operation;
     henge::Sentence sentence;
@@ -151,10 +151,10 @@ TEST("every golden request is parsed into the described operation") {
 }
 
 TEST("the encoder writes every golden answer") {
-  const std::map<std::string, std::string> answers = encodeAll();
+  const std::map<std::string, std::string> responses = encodeAll();
   for (const Vector& vector : vectors("responses")) {
     const std::string& name = vector.at("name");
-    CHECK(name == "hello-answer" || hex(answers.at(name)) == vector.at("hex"));
+    CHECK(name == "hello-answer" || hex(responses.at(name)) == vector.at("hex"));
   }
 }
 
@@ -169,10 +169,10 @@ TEST("a malformed frame gets its status and closes the connection if it must, se
         for (size_t at = 0; at < bytes.size() && (node.flags & CLOSE) == 0; at += step) {
           output += node.execute(connection, std::string_view(bytes).substr(at, step));
         }
-        const std::vector<Response> answers = responses(output);
-        CHECK(answers.size() == 1);
-        CHECK(is(answers[0], static_cast<Status>(number(vector, "status")), number(vector, "id")));
-        CHECK(!answers[0].value.empty());
+        const std::vector<Response> responses = parseResponses(output);
+        CHECK(responses.size() == 1);
+        CHECK(is(responses[0], static_cast<Status>(number(vector, "status")), number(vector, "id")));
+        CHECK(!responses[0].value.empty());
         CHECK((node.flags == CLOSE) == (vector.at("closes") == "true"));
       }
     }

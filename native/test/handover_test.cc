@@ -7,15 +7,15 @@ namespace {
 using namespace cluster;
 
 // The row's marks: node 1 is HOME FORMER, node 2 a member of both lists, node 3 RECEIVER GOAL NEXT.
-rows::Epoch changing(uint32_t epoch, bool isCancelled = false) {
-  rows::Epoch made = rows::epochOf(SLOTS, epoch, 2, "1 2 3", false);
-  const uint8_t former = isCancelled ? RowMark::GOAL : RowMark::FORMER;
-  const uint8_t goal = isCancelled ? RowMark::FORMER : RowMark::GOAL;
+replica_sets::Epoch changing(uint32_t epoch, bool isCancelled = false) {
+  replica_sets::Epoch made = replica_sets::epochOf(SLOTS, epoch, 2, "1 2 3", false);
+  const uint8_t former = isCancelled ? ReplicaMark::GOAL : ReplicaMark::FORMER;
+  const uint8_t goal = isCancelled ? ReplicaMark::FORMER : ReplicaMark::GOAL;
   for (uint32_t slot = 0; slot < SLOTS; slot++) {
-    uint8_t* roles = &made.roles[slot * ROW_MAX];
-    roles[0] = static_cast<uint8_t>(RowMark::HOME | former);
-    roles[1] = RowMark::NEXT;
-    roles[2] = static_cast<uint8_t>(static_cast<uint8_t>(RowRole::RECEIVER) | goal | RowMark::NEXT);
+    uint8_t* roles = &made.roles[slot * REPLICAS_MAX];
+    roles[0] = static_cast<uint8_t>(ReplicaMark::HOME | former);
+    roles[1] = ReplicaMark::NEXT;
+    roles[2] = static_cast<uint8_t>(static_cast<uint8_t>(ReplicaRole::RECEIVER) | goal | ReplicaMark::NEXT);
   }
   return made;
 }
@@ -29,9 +29,9 @@ struct Trio {
     for (Node* node : all()) CHECK(henge::install(*node->memory, changing(2).installation()));
   }
   std::vector<Node*> all() { return {&one, &two, &three}; }
-  Answer wrote(const Answer& answer) {
+  OperationResult wrote(const OperationResult& result) {
     pump(one.worker().written(), {&toTwo, &toThree});
-    return answer;
+    return result;
   }
   void deliverAll() {
     toTwo.deliverAll();
@@ -73,18 +73,18 @@ TEST("a node that gave a slot away without an answer asks for all items when it 
   nodes.sync();
   CHECK(nodes.handOver() == ALL);
   CHECK(nodes.three.install(3, 2, "3 2", false));
-  rows::Epoch next = rows::epochOf(SLOTS, 4, 2, "3 2", false);
+  replica_sets::Epoch next = replica_sets::epochOf(SLOTS, 4, 2, "3 2", false);
   for (uint32_t slot = 0; slot < SLOTS; slot++) {
-    next.roles[slot * ROW_MAX] = RowMark::HOME | RowMark::FORMER | RowMark::NEXT;
-    next.roles[slot * ROW_MAX + 1] = RowMark::GOAL | RowMark::NEXT;
+    next.roles[slot * REPLICAS_MAX] = ReplicaMark::HOME | ReplicaMark::FORMER | ReplicaMark::NEXT;
+    next.roles[slot * REPLICAS_MAX + 1] = ReplicaMark::GOAL | ReplicaMark::NEXT;
   }
   CHECK(henge::install(*nodes.three.memory, next.installation()));
   HandOver& handOver = nodes.three.copies().handOver;
   CHECK(handOver.give(handOver.seal(2, ALL)) == ALL);
   // Node 2 may have led and acknowledged writes. The next epoch names no hand-over, as after the death of a joiner.
   CHECK(nodes.three.install(5, 2, "3 2", false));
-  CHECK(nodes.three.state(0) == SlotState::TAKING_OVER);
-  CHECK(nodes.three.memory->view().row(0).heldUntilMs == 0);
+  CHECK(nodes.three.state(0) == SlotState::FAILING_OVER);
+  CHECK(nodes.three.memory->view().replicaSet(0).heldUntilMs == 0);
 }
 
 TEST("a replica that has not heard of a hand-over relies on the lower watermark of the two nodes") {
@@ -95,16 +95,17 @@ TEST("a replica that has not heard of a hand-over relies on the lower watermark 
     nodes.two.copies().peers.heard(1, 1, 900);
     nodes.two.copies().peers.heard(3, 1, ofGoal);
     nodes.two.install(3, 2, "2 1-");
-    CHECK(nodes.two.state(0) == SlotState::TAKING_OVER);
-    CHECK(nodes.two.memory->view().row(0).heldUntilMs == std::min<uint64_t>(ofGoal, 900));
+    CHECK(nodes.two.state(0) == SlotState::FAILING_OVER);
+    CHECK(nodes.two.memory->view().replicaSet(0).heldUntilMs == std::min<uint64_t>(ofGoal, 900));
   }
 }
 
 TEST("a slot is handed over only when a stand-in is in sync that will keep its copy") {
   Trio nodes;
-  rows::Epoch next = changing(3);
+  replica_sets::Epoch next = changing(3);
   for (uint32_t slot = 0; slot < SLOTS; slot++)
-    next.roles[slot * ROW_MAX + 1] = static_cast<uint8_t>(static_cast<uint8_t>(RowRole::STAND_IN) | RowMark::NEXT);
+    next.roles[slot * REPLICAS_MAX + 1] =
+        static_cast<uint8_t>(static_cast<uint8_t>(ReplicaRole::STAND_IN) | ReplicaMark::NEXT);
   for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, next.installation()));
   nodes.sync();
   nodes.toTwo.lose();
@@ -284,7 +285,7 @@ TEST("a node that asks who leads a slot learns it from the hand-over that gives 
   const std::string offered = nodes.one.copies().handOver.give(nodes.one.copies().handOver.seal(3, ALL));
   CHECK(nodes.three.copies().handOver.acceptLead(1, 2, offered) == ALL);  // the answer is lost
   for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, changing(3, true).installation()));
-  CHECK(nodes.one.state(0) == SlotState::TAKING_OVER && nodes.three.state(0) == SlotState::PRIMARY);
+  CHECK(nodes.one.state(0) == SlotState::FAILING_OVER && nodes.three.state(0) == SlotState::PRIMARY);
   Link toOne(nodes.three, nodes.three.worker(), nodes.one);
   Link toTwo(nodes.three, nodes.three.worker(), nodes.two);
   catchUp(nodes.three, nodes.three.worker(), nodes.one);
@@ -324,14 +325,14 @@ TEST("a replica that missed a slot's way back takes over when the change is susp
   pump(nodes.three.worker().written(), {&fromThree});
   CHECK(fromThree.deliver() == Applied::APPLIED);
   // Node 3 hands the slot back in epoch 3, and nobody writes to it. Node 1 then loses its memory.
-  rows::Epoch suspended = changing(5, true);
-  for (size_t first = 0; first < size_t{SLOTS} * ROW_MAX; first += ROW_MAX) {
-    std::swap(suspended.rows[first], suspended.rows[first + 1]);
-    suspended.roles[first + 1] = static_cast<uint8_t>(RowRole::RETURNING);
+  replica_sets::Epoch suspended = changing(5, true);
+  for (size_t first = 0; first < size_t{SLOTS} * REPLICAS_MAX; first += REPLICAS_MAX) {
+    std::swap(suspended.replicaSets[first], suspended.replicaSets[first + 1]);
+    suspended.roles[first + 1] = static_cast<uint8_t>(ReplicaRole::RETURNING);
   }
-  for (const rows::Epoch& epoch : {changing(3, true), changing(4), suspended})
+  for (const replica_sets::Epoch& epoch : {changing(3, true), changing(4), suspended})
     CHECK(henge::install(*nodes.two.memory, epoch.installation()));
-  for (uint16_t slot = 0; slot < SLOTS; slot++) CHECK(nodes.two.state(slot) == SlotState::TAKING_OVER);
+  for (uint16_t slot = 0; slot < SLOTS; slot++) CHECK(nodes.two.state(slot) == SlotState::FAILING_OVER);
 }
 
 TEST("the first node of a row takes over if it only guesses who led before") {
@@ -340,28 +341,28 @@ TEST("the first node of a row takes over if it only guesses who led before") {
   CHECK(nodes.handOver() == ALL);
   for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, changing(3, true).installation()));
   // Node 2 has heard of no hand-over, and node 1, which the slots go back to, is away.
-  rows::Epoch next = changing(4, true);
+  replica_sets::Epoch next = changing(4, true);
   for (uint32_t slot = 0; slot < SLOTS; slot++) {
-    std::swap(next.rows[slot * ROW_MAX], next.rows[slot * ROW_MAX + 1]);
-    next.roles[slot * ROW_MAX] = RowMark::HOME | RowMark::GOAL | RowMark::NEXT;
-    next.roles[slot * ROW_MAX + 1] = static_cast<uint8_t>(RowRole::AWAY);
+    std::swap(next.replicaSets[slot * REPLICAS_MAX], next.replicaSets[slot * REPLICAS_MAX + 1]);
+    next.roles[slot * REPLICAS_MAX] = ReplicaMark::HOME | ReplicaMark::GOAL | ReplicaMark::NEXT;
+    next.roles[slot * REPLICAS_MAX + 1] = static_cast<uint8_t>(ReplicaRole::AWAY);
   }
   Link fromThree(nodes.three, nodes.three.worker(), nodes.two);
   CHECK(nodes.three.set("old", "of three").status == Status::OK);
   pump(nodes.three.worker().written(), {&fromThree});
   CHECK(fromThree.deliver() == Applied::APPLIED);
   CHECK(henge::install(*nodes.two.memory, next.installation()));
-  CHECK(nodes.two.state(0) == SlotState::TAKING_OVER);
+  CHECK(nodes.two.state(0) == SlotState::FAILING_OVER);
 }
 
 TEST("a slot that keeps its leader is settled when no write is in flight, and then its next copies count") {
   Trio nodes;
-  rows::Epoch staying = changing(2);
+  replica_sets::Epoch staying = changing(2);
   for (uint32_t slot = 0; slot < SLOTS; slot++) {
-    uint8_t* roles = &staying.roles[slot * ROW_MAX];
-    roles[0] = RowMark::HOME | RowMark::NEXT;  // node 2 leaves, node 3 joins
-    roles[1] = static_cast<uint8_t>(RowRole::MEMBER);
-    roles[2] = static_cast<uint8_t>(static_cast<uint8_t>(RowRole::RECEIVER) | RowMark::NEXT);
+    uint8_t* roles = &staying.roles[slot * REPLICAS_MAX];
+    roles[0] = ReplicaMark::HOME | ReplicaMark::NEXT;  // node 2 leaves, node 3 joins
+    roles[1] = static_cast<uint8_t>(ReplicaRole::MEMBER);
+    roles[2] = static_cast<uint8_t>(static_cast<uint8_t>(ReplicaRole::RECEIVER) | ReplicaMark::NEXT);
   }
   staying.epoch = 3;
   for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, staying.installation()));
@@ -388,7 +389,7 @@ TEST("a node that gave a slot to a node that died takes over, because the other 
   nodes.sync();
   CHECK(nodes.one.copies().handOver.give(nodes.one.copies().handOver.seal(3, ALL)) == ALL);
   for (Node* node : {&nodes.one, &nodes.two}) CHECK(node->install(3, 2, "1 2 3-"));
-  CHECK(nodes.one.state(0) == SlotState::TAKING_OVER);
+  CHECK(nodes.one.state(0) == SlotState::FAILING_OVER);
 }
 
 }  // namespace

@@ -18,7 +18,7 @@ class Trio {
     while (keys.size() < count) {
       const std::string& key = keys.emplace_back("key:" + std::to_string(written_++));
       const std::string value(bytes, 'v');
-      const auto [leader, replica] = rowOf(key);
+      const auto [leader, replica] = replicaSetOf(key);
       CHECK(nodes_[leader].set(key, value, 60'000, flags).status == Status::OK);
       replicate(nodes_[leader], nodes_[replica]);
     }
@@ -27,7 +27,7 @@ class Trio {
 
   void read(const std::vector<std::string>& keys) {
     for (const std::string& key : keys) {
-      const auto [leader, replica] = rowOf(key);
+      const auto [leader, replica] = replicaSetOf(key);
       nodes_[leader].act(Opcode::GET, key, Flag::NO_VALUE);
       auto& uses = nodes_[leader].worker->store().uses();
       for (const Use& use : uses) nodes_[replica].worker->intake().noteUse(use);
@@ -57,7 +57,7 @@ class Trio {
     Node() : World(NODE_BYTES, 256 * 1024, 2) {}
   };
 
-  std::pair<uint32_t, uint32_t> rowOf(std::string_view key) const {
+  std::pair<uint32_t, uint32_t> replicaSetOf(std::string_view key) const {
     const uint32_t leader = slotOf(key) % 3u;
     const uint32_t replica = (leader + 1 + slotOf(key) % 2u) % 3;
     return isDead_ && leader == LEAVER ? std::pair(replica, leader) : std::pair(leader, replica);
@@ -71,7 +71,7 @@ class Trio {
         Item item;
         CHECK(decodeItemRecord(&records, &item));
         if (item.kind != protocol::ItemKind::ITEM) continue;
-        const auto [leader, replica] = rowOf(item.key);
+        const auto [leader, replica] = replicaSetOf(item.key);
         const uint32_t receiver = 3 - leader - replica;
         if (leader == sender && receiver != LEAVER) nodes_[receiver].worker->intake().merge(item, 0, 1);
       }

@@ -51,7 +51,7 @@ struct World {
   bool open() {
     Failure failure;
     if ((memory = Memory::create(options, &failure)) == nullptr) return false;
-    henge::install(*memory, rows::epochOf(protocol::SLOTS, 1, 1, "1").installation());
+    henge::install(*memory, replica_sets::epochOf(protocol::SLOTS, 1, 1, "1").installation());
     return true;
   }
   void start(uint32_t writer) {
@@ -170,8 +170,8 @@ bool killUnreaped(World* world) {
   for (uint32_t waits = 0; waits < 1'000 && operationsOf(*world->board) == before; waits++) usleep(10'000);
   const bool goesOn = operationsOf(*world->board) > before;
   for (uint32_t i = 0; i < WRITERS; i++) world->kill(i);
-  for (uint32_t place = 1; place < PLACES_MAX; place++) {
-    const int pid = world->memory->view().places[place].pid.load();
+  for (uint32_t workerIndex = 1; workerIndex < WORKER_INDEXES_MAX; workerIndex++) {
+    const int pid = world->memory->view().workers[workerIndex].pid.load();
     if (pid != 0) world->memory->reap(pid);
   }
   return world->isRight() && goesOn;

@@ -252,7 +252,7 @@ TEST("hits by all workers count for learning") {
   const Heat heat = store->fresh();
   for (uint32_t i = 0; i < 256; ++i) {
     CHECK(!store->relearnDue(ITEMS));
-    store->touched(heat, i % Learner::PLACES_MAX, i);
+    store->touched(heat, i % Learner::WORKER_INDEXES_MAX, i);
   }
   CHECK(store->relearnDue(ITEMS));
   store->relearn(nullptr, 0, ITEMS);

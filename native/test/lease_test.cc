@@ -16,26 +16,26 @@ namespace Flag = protocol::RequestFlag;
 
 constexpr uint64_t STORE_BYTES = 8 << 20;
 
-Answer ask(World& world, std::string_view key, uint8_t flags = 0) {
+OperationResult ask(World& world, std::string_view key, uint8_t flags = 0) {
   return world.act(Opcode::GET, key, static_cast<uint8_t>(Flag::LEASE | flags));
 }
-bool isGranted(const Answer& answer) {
-  return answer.status == Status::NOT_FOUND && answer.hints == 0 && answer.ttlMs > 0 && !answer.version.isZero();
+bool isGranted(const OperationResult& result) {
+  return result.status == Status::NOT_FOUND && result.hints == 0 && result.ttlMs > 0 && !result.version.isZero();
 }
-bool mustWait(const Answer& answer) { return answer.status == Status::NOT_FOUND && answer.hints == LOADING; }
+bool mustWait(const OperationResult& result) { return result.status == Status::NOT_FOUND && result.hints == LOADING; }
 
-Operation withToken(Opcode opcode, std::string_view key, const Answer& lease, std::string_view value = {}) {
+Operation withToken(Opcode opcode, std::string_view key, const OperationResult& lease, std::string_view value = {}) {
   Operation made = check::operation(opcode, key, value, Flag::IF_VERSION);
   made.ifVersion = lease.version;
   return made;
 }
-Status fill(World& world, std::string_view key, const Answer& lease, std::string_view value) {
+Status fill(World& world, std::string_view key, const OperationResult& lease, std::string_view value) {
   return world.run(withToken(Opcode::SET, key, lease, value)).status;
 }
 
 TEST("one caller gets the lease, and the others wait until it stores its value") {
   World world(STORE_BYTES);
-  const Answer lease = ask(world, "key");
+  const OperationResult lease = ask(world, "key");
   CHECK(isGranted(lease));
   CHECK(mustWait(ask(world, "key")));
   CHECK(world.get("key") == "(none)");
@@ -49,7 +49,7 @@ TEST("one caller gets the lease, and the others wait until it stores its value")
 TEST("a clear ends the leases of its keys, and leaves those of others") {
   World world(STORE_BYTES);
   for (const std::string prefix : {"", "k", "key", "other:"}) {
-    const Answer lease = ask(world, "key");
+    const OperationResult lease = ask(world, "key");
     CHECK(isGranted(lease));
     world.clear(prefix);
     CHECK((fill(world, "key", lease, "loaded") == Status::OK) == (prefix == "other:"));
@@ -61,7 +61,7 @@ TEST("a clear ends the leases of its keys, and leaves those of others") {
 TEST("workers of a node share leases") {
   World world(STORE_BYTES);
   const std::unique_ptr<Worker> other = check::openWorker(*world.memory);
-  const Answer lease = ask(world, "key");
+  const OperationResult lease = ask(world, "key");
   CHECK(mustWait(world.run(*other, check::operation(Opcode::GET, "key", {}, Flag::LEASE))));
   CHECK(world.run(*other, withToken(Opcode::SET, "key", lease, "loaded")).status == Status::OK);
   CHECK(world.get("key") == "loaded");
@@ -79,7 +79,7 @@ TEST("a value is not stored if its key was written or deleted after the lease wa
       +[](World& at) { at.clear(); },
   };
   for (const auto change : changes) {
-    const Answer lease = ask(world, "key");
+    const OperationResult lease = ask(world, "key");
     CHECK(isGranted(lease));
     change(world);
     const std::string before = world.get("key");
@@ -92,7 +92,7 @@ TEST("a value is not stored if its key was written or deleted after the lease wa
 
 TEST("a lease passes to another caller if its holder is silent, and the slow holder can still store its value") {
   World world(STORE_BYTES);
-  const Answer first = ask(world, "key");
+  const OperationResult first = ask(world, "key");
   world.advance(LEASE_HELD_MS / 2);
   CHECK(mustWait(ask(world, "key")));
   world.advance(LEASE_HELD_MS);
@@ -103,7 +103,7 @@ TEST("a lease passes to another caller if its holder is silent, and the slow hol
 
 TEST("a holder that renews its lease keeps it until it has loaded the value") {
   World world(STORE_BYTES);
-  const Answer lease = ask(world, "key");
+  const OperationResult lease = ask(world, "key");
   for (uint64_t ms = 0; ms < 3 * LEASE_LIFE_MS; ms += LEASE_HELD_MS / 2) {
     world.advance(LEASE_HELD_MS / 2);
     CHECK(ask(world, "key", Flag::RENEW).version == lease.version);
@@ -126,8 +126,8 @@ TEST("all callers may load at once after a holder has given its lease back") {
   World world(STORE_BYTES);
   ask(world, "key");
   ask(world, "key", Flag::GIVE_BACK);
-  const Answer second = ask(world, "key");
-  const Answer third = ask(world, "key");
+  const OperationResult second = ask(world, "key");
+  const OperationResult third = ask(world, "key");
   CHECK(isGranted(second) && isGranted(third));
   CHECK(fill(world, "key", third, "loaded") == Status::OK);
   CHECK(fill(world, "key", second, "too late") == Status::VERSION_MISMATCH);
@@ -140,12 +140,12 @@ TEST("an item is refreshed by one caller, and only if it has not changed meanwhi
   World world(STORE_BYTES);
   world.set("key", "stale");
   const auto refresh = [&] { return ask(world, "key", Flag::NO_VALUE | Flag::WANT_META); };
-  const Answer lease = refresh();
+  const OperationResult lease = refresh();
   CHECK(lease.status == Status::OK && lease.hints == 0);
   CHECK(refresh().hints == LOADING);
   CHECK(ask(world, "key").hints == 0);
   CHECK(fill(world, "key", lease, "fresh") == Status::OK);
-  const Answer next = refresh();
+  const OperationResult next = refresh();
   CHECK(next.hints == 0);
   world.act(Opcode::DELETE, "key");
   CHECK(fill(world, "key", next, "older") == Status::NOT_FOUND);
@@ -153,7 +153,7 @@ TEST("an item is refreshed by one caller, and only if it has not changed meanwhi
 
 TEST("a lease does not count as an item, and expires") {
   World world(STORE_BYTES);
-  const Answer lease = ask(world, "key");
+  const OperationResult lease = ask(world, "key");
   CHECK(world.memory->stats().items == 0);
   CHECK(world.memory->stats().tombstones == 1);
   char keys[64];
@@ -179,7 +179,7 @@ TEST("copies are equal after a lease, and the next leader refuses the former lea
   const auto lease = [](cluster::Node& node) {
     return node.act(Opcode::GET, "key", Flag::LEASE);
   };
-  const Answer first = pair.wrote(lease(pair.leader));
+  const OperationResult first = pair.wrote(lease(pair.leader));
   CHECK(isGranted(first));
   pair.link.deliverAll();
   const auto slot = static_cast<uint16_t>(pair.leader.slotOf("key"));
@@ -187,9 +187,9 @@ TEST("copies are equal after a lease, and the next leader refuses the former lea
 
   pair.link.lose();
   CHECK(pair.copy.install(2, 2, "2 1"));
-  pair.copy.copies().slots.finishTakeOver(2, cluster::ALL, 0);
+  pair.copy.copies().slots.finishFailover(2, cluster::ALL, 0);
   CHECK(pair.copy.run(withToken(Opcode::SET, "key", first, "old")).status == Status::NOT_FOUND);
-  const Answer second = lease(pair.copy);
+  const OperationResult second = lease(pair.copy);
   CHECK(isGranted(second));
   CHECK(pair.copy.run(withToken(Opcode::SET, "key", second, "new")).status == Status::OK);
 }
@@ -200,7 +200,7 @@ TEST("no old value stays in the cache, whatever the order of loads and changes")
   constexpr uint32_t CALLERS = 4;
   struct Load {
     bool isUnderWay = false;
-    Answer lease;
+    OperationResult lease;
     std::string value;
   };
   World world(STORE_BYTES);

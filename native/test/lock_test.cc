@@ -19,11 +19,11 @@ std::string keyOf(const std::string& name) { return name + std::string(reserved:
 const std::string KEY = keyOf("job");
 const std::string QUEUE = KEY + ":queue";
 
-Answer take(World& world, const std::string& key, std::string_view holder = "a") {
+OperationResult take(World& world, const std::string& key, std::string_view holder = "a") {
   return world.run(check::operation(Opcode::LOCK, key, holder, Flag::PROTECT, TTL_MS));
 }
 
-Answer release(World& world, const std::string& key, const Version& version) {
+OperationResult release(World& world, const std::string& key, const Version& version) {
   Operation made = check::operation(Opcode::UNLOCK, key, {}, Flag::IF_VERSION);
   made.ifVersion = version;
   return world.run(made);
@@ -31,13 +31,13 @@ Answer release(World& world, const std::string& key, const Version& version) {
 
 TEST("a lock has one holder until it is released or expires, and its versions grow") {
   World world;
-  const Answer first = take(world, KEY);
+  const OperationResult first = take(world, KEY);
   CHECK(first.status == Status::OK && first.ttlMs == TTL_MS);
   CHECK(take(world, KEY, "b").status == Status::EXISTS);
   CHECK(world.get(KEY) == "a");
-  const Answer released = release(world, KEY, first.version);
+  const OperationResult released = release(world, KEY, first.version);
   CHECK(released.status == Status::OK && released.number == 0);
-  const Answer second = take(world, KEY, "b");
+  const OperationResult second = take(world, KEY, "b");
   CHECK(second.status == Status::OK && first.version < second.version);
   CHECK(release(world, KEY, first.version).status == Status::VERSION_MISMATCH);
   world.advance(TTL_MS + 1);
@@ -47,10 +47,10 @@ TEST("a lock has one holder until it is released or expires, and its versions gr
 
 TEST("a release reports the queue, and the free lock is kept for those in it") {
   World world;
-  const Answer held = take(world, KEY);
+  const OperationResult held = take(world, KEY);
   world.append(QUEUE, "b.1 ");
   CHECK(take(world, KEY, "c").status == Status::EXISTS);
-  const Answer released = release(world, KEY, held.version);
+  const OperationResult released = release(world, KEY, held.version);
   CHECK(released.status == Status::OK && released.number == 4);
   CHECK(take(world, KEY, "c").status == Status::QUEUED);
   CHECK(world.get(KEY) == "(none)");
@@ -64,7 +64,7 @@ TEST("a queue that is empty, expired or deleted keeps nobody from the lock") {
     if (end == "empty") world.set(QUEUE, "");
     if (end == "expired") world.advance(TTL_MS + 1);
     if (end == "deleted") world.act(Opcode::DELETE, QUEUE);
-    const Answer held = take(world, KEY);
+    const OperationResult held = take(world, KEY);
     CHECK(held.status == Status::OK);
     CHECK(release(world, KEY, held.version).number == 0);
   }

@@ -15,14 +15,14 @@ void beginLongTask(Measured& mesh, RedisClient& client) {
   client.socket().input += "EXEC\r\n";
   const auto hasBegun = [](const Connection& one) { return !one.longTasks.empty() && one.longTasks.front().attempt; };
   ConnectionTable& connections = mesh.host(1).engine.session().connections();
-  while (std::none_of(connections.begin(), connections.end(), hasBegun)) CHECK(mesh.turn());
+  while (std::none_of(connections.begin(), connections.end(), hasBegun)) CHECK(mesh.iterate());
 }
 
 TEST("commands that pause at every chance give the same replies") {
   std::string heard[2];
   for (const bool isPausing : {false, true}) {
     Measured mesh;
-    mesh.readingNs = isPausing ? 3 * Budget::TURN_NS : 0;
+    mesh.readingNs = isPausing ? 3 * Budget::QUANTUM_NS : 0;
     std::string keys;
     std::string pairs;
     std::string scored;
@@ -57,10 +57,10 @@ TEST("commands that arrive in parts and run in many turns keep their keys in ord
     mget.push_back("key" + std::to_string(i));
     values += (i == 0 ? "[" : ",") + std::to_string(i);
   }
-  for (const size_t chunkBytes : {size_t{1'000}, MIB}) {
-    mesh.chunkBytes = chunkBytes;
+  for (const size_t bytesPerRead : {size_t{1'000}, MIB}) {
+    mesh.bytesPerRead = bytesPerRead;
     RedisClient client(mesh);
-    client.send(commandsOf(chunkBytes == MIB ? "SELECT 0" : "SELECT 1") + commandOf(mset) + commandOf(mget) +
+    client.send(commandsOf(bytesPerRead == MIB ? "SELECT 0" : "SELECT 1") + commandOf(mset) + commandOf(mget) +
                 "MULTI\r\n" + commandOf(mget) + commandOf(mset) + "EXEC\r\n");
     CHECK(client.heard() == joined({"+OK; +OK; ", values, "]; +OK; +QUEUED; +QUEUED; [", values, "],+OK]"}));
   }
@@ -73,7 +73,7 @@ TEST("other clients are served during a long transaction, and see none of it bef
     RedisClient other(mesh, node);
     beginLongTask(mesh, client);
     other.socket().input += commandsOf("GET " + mesh.tag);
-    for (int i = 0; i < 4; i++) mesh.turn();
+    for (int i = 0; i < 4; i++) mesh.iterate();
     CHECK_TEXT(other.heard(), "(nil)");
     mesh.carry();
     CHECK_TEXT(other.ask("GET " + mesh.tag), "20000");
@@ -88,10 +88,10 @@ TEST("requests of another node do not wait for the turns of all heavy clients") 
   for (size_t i = 0; i < HEAVY; i++) heavy.emplace_back(mesh).socket().input = joined(Texts(100, "DBSIZE\r\n"));
   // A step of a walk makes the forwarding connection a slow one.
   forwarded.socket().input = commandsOf("DBSIZE");
-  while (forwarded.heard().empty()) mesh.turn();
+  while (forwarded.heard().empty()) mesh.iterate();
   forwarded.socket().input = commandsOf("GET " + mesh.tag);
   size_t rounds = 0;
-  for (; forwarded.socket().output.empty(); rounds++) mesh.turn();
+  for (; forwarded.socket().output.empty(); rounds++) mesh.iterate();
   CHECK(rounds < HEAVY / 2 && heavy[0].replies().size() < 100);
 }
 
@@ -101,7 +101,7 @@ TEST("a long transaction on a key that changes in every round succeeds, and lose
   RedisClient other(mesh);
   beginLongTask(mesh, client);
   size_t increments = 0;
-  for (; client.socket().output.empty(); increments++, mesh.turn()) {
+  for (; client.socket().output.empty(); increments++, mesh.iterate()) {
     CHECK(increments < 1'000);
     other.socket().input += commandsOf("INCR " + mesh.tag);
   }
@@ -123,10 +123,10 @@ TEST("an entry waits for a long task beyond the time for which a leader may be s
   Measured mesh;
   RedisClient client(mesh, 2);
   beginLongTask(mesh, client);
-  mesh.readingNs = 3 * Budget::TURN_NS;
+  mesh.readingNs = 3 * Budget::QUANTUM_NS;
   size_t readings = 0;
   mesh.onReading = [&] { readings++; };
-  while (mesh.turn()) mesh.host(2).engine.tick();
+  while (mesh.iterate()) mesh.host(2).engine.tick();
   CHECK(readings * mesh.readingNs > 2 * (henge::Routes::FAILOVER_MS_MIN + Forwarder::SILENCE_MARGIN_MS) * 1'000'000);
   CHECK(beginsWith(client.heard(), "[:1,:2,"));
 }

@@ -104,8 +104,8 @@ class Client {
     setsockopt(socket_, SOL_SOCKET, SO_RCVBUF, &SEND_BYTES, sizeof SEND_BYTES);
     const sockaddr_in address = loopback(server.port());
     CHECK(connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0);
-    const timeval patience = {20, 0};
-    setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+    const timeval timeout = {20, 0};
+    setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
     send(hello());
   }
   ~Client() { close(socket_); }
@@ -122,7 +122,7 @@ class Client {
     setsockopt(socket_, SOL_SOCKET, SO_LINGER, &now, sizeof now);
   }
   // Waits for `count` answers.
-  std::vector<Response> answers(size_t count) {
+  std::vector<Response> responses(size_t count) {
     std::string bytes;
     size_t found = 0;
     size_t begin = 0;
@@ -134,34 +134,34 @@ class Client {
         begin += frameBytes;
       }
     }
-    return responses(bytes);
+    return parseResponses(bytes);
   }
   // Reads everything until the other end closes.
   std::vector<Response> all() {
     std::string bytes;
     while (read(&bytes) > 0) continue;
-    return responses(bytes);
+    return parseResponses(bytes);
   }
 
  private:
   ssize_t read(std::string* bytes) {
-    char chunk[16 * 1024];
+    char block[16 * 1024];
     ssize_t count = 0;
     // The kernel interrupts a thread some time after it has closed an io_uring.
     do {
-      count = recv(socket_, chunk, sizeof chunk, 0);
+      count = recv(socket_, block, sizeof block, 0);
     } while (count < 0 && errno == EINTR);
     CHECK(count >= 0);
-    bytes->append(chunk, static_cast<size_t>(count));
+    bytes->append(block, static_cast<size_t>(count));
     return count;
   }
 
   const int socket_;
 };
 
-void checkValues(const std::vector<Response>& answers, size_t count, const std::string& value) {
-  CHECK(answers.size() == count);
-  for (size_t i = 0; i < count; i++) CHECK(answers[i].id == i + 2 && answers[i].value == value);
+void checkValues(const std::vector<Response>& responses, size_t count, const std::string& value) {
+  CHECK(responses.size() == count);
+  for (size_t i = 0; i < count; i++) CHECK(responses[i].id == i + 2 && responses[i].value == value);
 }
 
 std::string gets(size_t count, const std::string& key) {
@@ -173,9 +173,9 @@ std::string gets(size_t count, const std::string& key) {
 // Answers everything that a connection sends with the same bytes.
 class Echo final : public henge::Inlet {
  public:
-  Echo(henge::Outlet& outlet, std::string answer) : outlet_(outlet), answer_(std::move(answer)) {}
+  Echo(henge::Outlet& outlet, std::string response) : outlet_(outlet), response_(std::move(response)) {}
 
-  void receive(int32_t connection, std::string_view) override { outlet_.write(connection, answer_); }
+  void receive(int32_t connection, std::string_view) override { outlet_.write(connection, response_); }
   void writable(int32_t) override {}
   void takeBack(int32_t, std::string_view) override { CHECK(!"the sockets have room for all bytes"); }
   void finished(int32_t) override {}
@@ -183,7 +183,7 @@ class Echo final : public henge::Inlet {
 
  private:
   henge::Outlet& outlet_;
-  const std::string answer_;
+  const std::string response_;
 };
 
 // Notes the connections in the order in which their bytes arrive.
@@ -251,10 +251,10 @@ TEST("more busy connections than buffers take turns, and those that are paused o
   sockets.watch(PAUSED, false, false);
   sockets.close(CLOSED);
   // Every connection that was read sends again at once.
-  size_t answered = 0;
+  size_t responded = 0;
   for (int round = 0; round < 20; round++) {
-    for (; answered < arrivals.order.size(); answered++) {
-      CHECK(send(pairs.client(arrivals.order[answered]), "?", 1, 0) == 1);
+    for (; responded < arrivals.order.size(); responded++) {
+      CHECK(send(pairs.client(arrivals.order[responded]), "?", 1, 0) == 1);
     }
     sockets.wait(0);
   }
@@ -269,8 +269,8 @@ TEST("a request that arrives while answers go to more connections than one syste
   constexpr int32_t CONNECTIONS = 1'100;
   Pairs pairs(CONNECTIONS);
   henge::Sockets& sockets = pairs.sockets();
-  const std::string answer(20'000, 'a');
-  Echo echo(sockets, answer);
+  const std::string response(20'000, 'a');
+  Echo echo(sockets, response);
   sockets.useInlet(echo);
   sockets.wait(0);
   const int last = pairs.client(CONNECTIONS - 1);
@@ -278,9 +278,9 @@ TEST("a request that arrives while answers go to more connections than one syste
   for (int32_t i = 0; i < CONNECTIONS; i++) sockets.write(i, "event");
   sockets.wait(0);
   sockets.wait(0);
-  std::string heard(2 * answer.size(), 0);
+  std::string heard(2 * response.size(), 0);
   heard.resize(static_cast<size_t>(recv(last, heard.data(), heard.size(), MSG_DONTWAIT)));
-  CHECK(heard == "event" + answer);
+  CHECK(heard == "event" + response);
 }
 
 TEST_EACH_IO("clients that do not read delay no others, and get every answer once they read") {
@@ -291,7 +291,7 @@ TEST_EACH_IO("clients that do not read delay no others, and get every answer onc
     Server server(io);
     Client honest(server);
     honest.send(set(1, "key", value));
-    honest.answers(1);
+    honest.responses(1);
     std::vector<std::unique_ptr<Client>> slow;
     slow.reserve(SLOW_CLIENTS);
     for (size_t i = 0; i < SLOW_CLIENTS; i++) slow.push_back(std::make_unique<Client>(server));
@@ -300,8 +300,8 @@ TEST_EACH_IO("clients that do not read delay no others, and get every answer onc
     }
     while (server.counts().unsentBytes == 0) usleep(1'000);
     honest.send(gets(20, "key"));
-    checkValues(honest.answers(20), 20, value);
-    for (const auto& client : slow) checkValues(client->answers(count), count, value);
+    checkValues(honest.responses(20), 20, value);
+    for (const auto& client : slow) checkValues(client->responses(count), count, value);
   }
 }
 
@@ -310,7 +310,7 @@ TEST_EACH_IO("a client that closes its sending side still gets all answers") {
   Server server(io);
   Client client(server);
   client.send(set(1, "key", value));
-  client.answers(1);
+  client.responses(1);
   client.send(gets(40, "key"));
   client.finish();
   checkValues(client.all(), 40, value);
@@ -320,13 +320,13 @@ TEST_EACH_IO("clients that connect and disconnect at any moment get only their o
   check::Random random;
   Server server(io);
   std::vector<std::pair<std::string, std::unique_ptr<Client>>> clients(40);
-  for (uint32_t turn = 0; turn < 1'000; turn++) {
+  for (uint32_t iteration = 0; iteration < 1'000; iteration++) {
     auto& [key, client] = clients[random.below(static_cast<uint32_t>(clients.size()))];
     if (client == nullptr) {
-      key = "key " + std::to_string(turn);
+      key = "key " + std::to_string(iteration);
       client = std::make_unique<Client>(server);
       client->send(set(1, key, key + std::string(random.below(4) == 0 ? 30'000 : 10, 'v')));
-      client->answers(1);
+      client->responses(1);
     }
     const uint32_t count = 1 + random.below(20);
     client->send(gets(count, key));
@@ -335,7 +335,7 @@ TEST_EACH_IO("clients that connect and disconnect at any moment get only their o
       client.reset();
       continue;
     }
-    for (const Response& answer : client->answers(count)) CHECK(answer.value.compare(0, key.size(), key) == 0);
+    for (const Response& response : client->responses(count)) CHECK(response.value.compare(0, key.size(), key) == 0);
   }
   server.hangUpAll();
   for (const auto& [key, client] : clients) CHECK(client == nullptr || client->all().empty());
@@ -347,7 +347,7 @@ TEST_EACH_IO("a loop that ends has sent all answers, and closes all connections"
   Client client(*server);
   Client idle(*server);
   client.send(gets(10, "no such key"));
-  CHECK(client.answers(10).size() == 10);
+  CHECK(client.responses(10).size() == 10);
   server.reset();
   CHECK(client.all().empty() && idle.all().empty());
 }

@@ -11,11 +11,11 @@ constexpr uint32_t FLOOD = PendingTable::REQUESTS_MAX + 100;
 
 // Node 1 leads, and hears nothing from its replica until release().
 struct Stalled : Mesh {
-  Stalled() : Mesh({2, 2, QUORUM, "1 2"}) { link(1, 2).holdsAnswers = true; }
+  Stalled() : Mesh({2, 2, QUORUM, "1 2"}) { link(1, 2).holdsResponses = true; }
 
   size_t waiting() { return host(1).engine.session().leader().waiting(); }
   void release() {
-    link(1, 2).holdsAnswers = false;
+    link(1, 2).holdsResponses = false;
     carry();
   }
 };
@@ -27,7 +27,7 @@ std::string repeated(uint32_t count, const std::function<std::string(uint32_t)>&
 }
 
 std::string allOk(uint32_t count) {
-  return repeated(count, [](uint32_t id) { return answer(id, Status::OK); });
+  return repeated(count, [](uint32_t id) { return responseText(id, Status::OK); });
 }
 
 // Sends `count` requests on one connection, and then a quorum write on another one.
@@ -56,7 +56,7 @@ TEST("a client with too many quorum writes waits, gets no error, and leaves room
 TEST("so does a client whose quorum writes have too many bytes") {
   Stalled mesh;
   const std::string value(VALUE_BYTES_MAX, 'v');
-  const uint32_t count = Link::UNANSWERED_BYTES_MAX / VALUE_BYTES_MAX + 10;
+  const uint32_t count = Link::OUTSTANDING_BYTES_MAX / VALUE_BYTES_MAX + 10;
   checkFlood(mesh, count, [&](uint32_t id) { return wire::set(id, "k", value, QUORUM); });
 }
 
@@ -83,9 +83,9 @@ TEST("a note to other regions counts towards the share of the client whose write
 }
 
 TEST("a Redis client with large transactions gets no error and leaves room for others, also through another node") {
-  for (const uint16_t entry : {uint16_t{1}, uint16_t{2}}) {
+  for (const uint16_t forwarder : {uint16_t{1}, uint16_t{2}}) {
     Stalled mesh;
-    RedisClient greedy(mesh, entry);
+    RedisClient greedy(mesh, forwarder);
     constexpr uint32_t COMMANDS = 20;
     const uint32_t keys = mesh.host(1).memory.view().ringEntries / 8;
     for (uint32_t slot = 0; slot < COMMANDS; slot++) {
@@ -111,9 +111,9 @@ TEST("a replica that stands still holds up a client's other requests only once, 
   greedy.send(further);
   CHECK_TEXT(greedy.heard(), "");
   mesh.pass(BackPressure::PAUSE_MS_MAX);
-  CHECK_TEXT(greedy.heard(), answer(1, Status::NOT_READY) + answer(2, Status::OK));
+  CHECK_TEXT(greedy.heard(), responseText(1, Status::NOT_READY) + responseText(2, Status::OK));
   greedy.send(further);
-  CHECK_TEXT(greedy.heard(), answer(1, Status::NOT_READY) + answer(2, Status::OK));
+  CHECK_TEXT(greedy.heard(), responseText(1, Status::NOT_READY) + responseText(2, Status::OK));
   CHECK(mesh.host(1).worker->counters().busy == 2);
 }
 

@@ -26,8 +26,8 @@ struct Full : check::World {
     const double power = random.below(1 << 20) / static_cast<double>(1 << 20);
     return std::string_view(source).substr(0, static_cast<size_t>(std::pow(VALUE_BYTES_MAX, power)));
   }
-  Answer run(Worker& with, const Operation& made) {
-    with.beginChunk();
+  OperationResult run(Worker& with, const Operation& made) {
+    with.beginTimeSlice();
     return World::run(with, made);
   }
   void set(Worker& with, const std::string& key, std::string_view itsValue) {
@@ -38,14 +38,14 @@ struct Full : check::World {
     if (run(*workers[0], operation(Opcode::GET, key)).status == Status::OK) return;
     set(*workers[0], key, std::string_view(source).substr(0, valueBytes));
   }
-  // Writes new keys with `bytes` bytes in all. The workers take turns of `turn` writes.
-  void fill(uint64_t bytes, uint32_t turn) {
+  // Writes new keys with `bytes` bytes in all. The workers take turns of `runLength` writes.
+  void fill(uint64_t bytes, uint32_t runLength) {
     for (uint32_t i = 0; bytes > 0; i++) {
       const std::string key = "key:" + std::to_string(written++);
       const std::string_view wanted = value();
-      Worker& writer = *workers[i / turn % workers.size()];
+      Worker& writer = *workers[i / runLength % workers.size()];
       set(writer, key, wanted);
-      const Answer found = run(writer, operation(Opcode::GET, key));
+      const OperationResult found = run(writer, operation(Opcode::GET, key));
       CHECK(found.status == Status::OK && std::string_view(out.data(), found.valueBytes) == wanted);
       bytes -= wanted.size() < bytes ? wanted.size() : bytes;
     }
@@ -120,7 +120,7 @@ TEST("living items fill most of a memory though they were written in a thousand 
     item.version = Version{1 + store.random.below(1'000), store.ms << 16, 7};
     CHECK(store.workers[0]->intake().merge(item, 0, 1) == Applied::APPLIED);
     const Operation get = operation(Opcode::GET, key, {}, protocol::RequestFlag::WANT_META);
-    const Answer found = store.run(*store.workers[0], get);
+    const OperationResult found = store.run(*store.workers[0], get);
     CHECK(found.status == Status::OK && found.version == item.version);
   }
   CHECK(store.memory->stats().items == ITEMS);

@@ -33,7 +33,7 @@ struct Doubting : Synced {
   void begin() {
     installAll(3, "1 2", false);
     node(1).copies().slots.awaitCopies(ALL_SLOTS, 3);
-    node(1).copies().slots.finishTakeOver(3, ALL_SLOTS, henge::SlotFlag::POSSIBLE_LOSS);
+    node(1).copies().slots.finishFailover(3, ALL_SLOTS, henge::SlotFlag::POSSIBLE_LOSS);
   }
   Response run(const std::string& request) { return ask(request).at(0); }
   bool takes(const std::string& request) { return is(run(request), Status::OK, 1); }

@@ -47,7 +47,7 @@ struct Shared : check::World {
   QuotaTable& table() { return memory->view().side->header().quotas; }
   void advance(uint64_t byMs) {
     memory->setClock(ms += byMs);
-    for (const auto& one : workers) one->beginChunk();
+    for (const auto& one : workers) one->beginTimeSlice();
   }
   Status ask(Opcode opcode, const std::string& key, uint32_t valueBytes = 0, uint8_t flags = 0, uint64_t ttlMs = 0) {
     Worker& with = *workers[random.below(static_cast<uint32_t>(workers.size()))];

@@ -179,7 +179,7 @@ TEST("the walks over very many subscriptions keep to the budget of each turn") {
     stage.subscriber.ask(end);
     CHECK_TEXT(other.ask("PUBSUB CHANNELS"), "[]");
   }
-  CHECK(workNs < 2 * Budget::TURN_NS);
+  CHECK(workNs < 2 * Budget::QUANTUM_NS);
 }
 
 }  // namespace

@@ -9,8 +9,8 @@ constexpr uint64_t NOTICED_MS = Forwarder::SILENCE_MS + 200;
 
 // Node 2 leads, and the client is at node 1.
 struct Failover : Mesh {
-  Failover(uint32_t factor, const std::string& row, uint8_t level = WriteLevel::QUORUM)
-      : Mesh({static_cast<uint16_t>(std::max(factor, 4U)), factor, level, row}) {}
+  Failover(uint32_t factor, const std::string& replicaSet, uint8_t level = WriteLevel::QUORUM)
+      : Mesh({static_cast<uint16_t>(std::max(factor, 4U)), factor, level, replicaSet}) {}
 
   void silence(uint16_t node = 2) { way(1, node).holdsRequests = true; }
   void resume() { way(1, 2).holdsRequests = false; }
@@ -35,9 +35,9 @@ TEST("replicas give the leader's reply to every command that only reads keys, al
     const bool isRead = command.roles == protocol::UserRole::READ && command.run != nullptr && !command.isForNodes();
     CHECK(!isRead || contains("; " + reads, joined({"; ", std::string(command.name), " "})));
   }
-  for (const char* row : {"2 1", "2 3", "2 1 3", "2 3 4", "2 3 4 1", "2 3 4 5 1"}) {
+  for (const char* replicaSet : {"2 1", "2 3", "2 1 3", "2 3 4", "2 3 4 1", "2 3 4 5 1"}) {
     for (const bool isKilled : {false, true}) {
-      Failover mesh(static_cast<uint32_t>(split(row, ' ').size()), row);
+      Failover mesh(static_cast<uint32_t>(split(replicaSet, ' ').size()), replicaSet);
       mesh.client.ask("SET s text EX 99; SET {s}2 v; INCR n; HSET h f 1 g 2; ZADD z 1 a 2 b");
       mesh.client.ask("SELECT 3; SET s 3; SELECT 0");
       const std::string expected = mesh.client.ask(reads);
@@ -59,9 +59,10 @@ TEST("replicas give the leader's reply to every command that only reads keys, al
 }
 
 TEST("a degraded read finds every write and delete at quorum, whichever copy has acknowledged it") {
-  for (const auto& [factor, row] : {std::pair{3U, "2 1 3"}, {2U, "2 1+ 3~"}, {2U, "2 3+ 1~"}, {3U, "2 1 4+ 3~"}}) {
+  for (const auto& [factor, replicaSet] :
+       {std::pair{3U, "2 1 3"}, {2U, "2 1+ 3~"}, {2U, "2 3+ 1~"}, {3U, "2 1 4+ 3~"}}) {
     for (const int voter : {1, 3}) {
-      Failover mesh(factor, row);
+      Failover mesh(factor, replicaSet);
       mesh.client.ask("MSET {k}a old {k}b old");
       for (const uint16_t node : {uint16_t{1}, uint16_t{3}, uint16_t{4}})
         mesh.link(2, node).holdsRequests = node != voter;
@@ -73,8 +74,8 @@ TEST("a degraded read finds every write and delete at quorum, whichever copy has
 }
 
 TEST("a read waits for its leader if a copy that it needs is silent too, and not if it can do without") {
-  for (const auto& [factor, row] : {std::pair{3U, "2 1 3"}, {2U, "2 1+ 3~"}, {4U, "2 3 4 1"}}) {
-    Failover mesh(factor, row);
+  for (const auto& [factor, replicaSet] : {std::pair{3U, "2 1 3"}, {2U, "2 1+ 3~"}, {4U, "2 3 4 1"}}) {
+    Failover mesh(factor, replicaSet);
     mesh.client.ask("SET k v");
     mesh.silence(2);
     mesh.silence(3);
@@ -87,7 +88,7 @@ TEST("a read waits for its leader if a copy that it needs is silent too, and not
 TEST("a copy of another epoch, or one that is not in sync, answers no read") {
   for (const bool isKnown : {false, true}) {
     Failover mesh(2, "2 3");
-    const rows::Epoch epoch = rows::epochOf(SLOTS, isKnown ? 3 : 2, 2, "2 3", false);
+    const replica_sets::Epoch epoch = replica_sets::epochOf(SLOTS, isKnown ? 3 : 2, 2, "2 3", false);
     mesh.copies(3).slots.install(epoch.installation());
     if (isKnown) mesh.copies(1).slots.install(epoch.installation());
     mesh.silence();
@@ -112,7 +113,7 @@ TEST("reads go on while the next leader takes over from a failed node, and wait 
     Failover mesh(2, "2 3");
     mesh.client.ask("SET k v");
     if (isKilled) mesh.cut(mesh.way(1, 2));
-    mesh.install(rows::epochOf(SLOTS, 2, 2, "3 4+ 2-", false));
+    mesh.install(replica_sets::epochOf(SLOTS, 2, 2, "3 4+ 2-", false));
     CHECK_TEXT(mesh.after(2'000, "GET k"), isKilled ? "v" : "");
   }
 }
@@ -126,9 +127,9 @@ TEST("a read passes no write of its key, and writes for a silent leader are held
   mesh.cut(mesh.way(1, 2));
   mesh.redial();
   CHECK_TEXT(mesh.after(100), ":2; 2");
-  mesh.way(1, 2).holdsAnswers = true;
+  mesh.way(1, 2).holdsResponses = true;
   CHECK_TEXT(mesh.after(2'000, "GET k; INCR k; GET k"), "");
-  mesh.way(1, 2).holdsAnswers = false;
+  mesh.way(1, 2).holdsResponses = false;
   CHECK_TEXT(mesh.after(10), "2; :3; 3");
 }
 
@@ -161,8 +162,8 @@ TEST("a read-only script runs on its declared keys, and waits for the leader if 
 }
 
 TEST("degraded reads take thousands of keys in one slot, large values and long pipelines") {
-  for (const char* row : {"2 1", "2 3"}) {
-    Failover mesh(2, row);
+  for (const char* replicaSet : {"2 1", "2 3"}) {
+    Failover mesh(2, replicaSet);
     std::string mget = "MGET";
     std::string gets;
     for (size_t i = 0; i < 2'500; i++) {
@@ -208,7 +209,7 @@ TEST("a late leader answers its reads itself, and a pause is not taken for its r
 
 TEST("a leader whose writes wait for a replica is not silent") {
   Failover mesh(2, "2 1");
-  mesh.link(2, 1).holdsAnswers = true;
+  mesh.link(2, 1).holdsResponses = true;
   RedisClient(mesh).ask("SET other v");
   mesh.pass(NOTICED_MS);
   CHECK(mesh.client.ask("GET k") == "(nil)" && mesh.degraded() == 0);
@@ -219,7 +220,7 @@ TEST("an answer that trickles in for longer than a failover keeps its connection
   const std::string value(100'000, 'x');
   mesh.client.call({"SET", "k", value});
   Wire& way = mesh.way(1, 2);
-  way.holdsAnswers = true;
+  way.holdsResponses = true;
   mesh.host(2).memory.view().header->fenceAtMs = 1;
   mesh.pass(10);
   mesh.client.ask("GET k; SET k v");
@@ -230,7 +231,7 @@ TEST("an answer that trickles in for longer than a failover keeps its connection
     sent.erase(0, 2'000);
     mesh.pass(200);
   }
-  way.holdsAnswers = false;
+  way.holdsResponses = false;
   CHECK(mesh.after(0) == value && !way.isCut);
   CHECK_TEXT(mesh.after(100), "+OK");
 }

@@ -9,10 +9,10 @@ TEST("a writing command that changes nothing is answered when a majority has wha
     RedisClient client(mesh);
     client.ask("SET k v");
     const std::string reply = client.ask(command);
-    mesh.link(1, 2).holdsAnswers = true;
+    mesh.link(1, 2).holdsResponses = true;
     CHECK_TEXT(client.ask("GET k; STRLEN k"), "v; :1");
     CHECK_TEXT(client.ask(command), "");
-    mesh.link(1, 2).holdsAnswers = false;
+    mesh.link(1, 2).holdsResponses = false;
     mesh.carry();
     CHECK(!reply.empty() && client.heard() == reply);
   }
@@ -22,9 +22,9 @@ TEST("while copies are awaited, commands that need the old value fail at once, a
   Mesh mesh({2, 2, WriteLevel::QUORUM, "1 2"});
   RedisClient client(mesh);
   client.ask("SET k 100; SET other 100");
-  mesh.install(rows::epochOf(SLOTS, 3, 2, "1 2", false));
+  mesh.install(replica_sets::epochOf(SLOTS, 3, 2, "1 2", false));
   mesh.copies(1).slots.awaitCopies(EVERY_SLOT, 3);
-  mesh.copies(1).slots.finishTakeOver(3, EVERY_SLOT, SlotFlag::POSSIBLE_LOSS);
+  mesh.copies(1).slots.finishFailover(3, EVERY_SLOT, SlotFlag::POSSIBLE_LOSS);
   for (const char* command : {"INCR k", "SET new v NX", "APPEND k 0", "GETDEL k", "HINCRBY new f 1", "EXPIRE k 5"})
     CHECK(contains(client.ask(command), "are away; it was not applied"));
   CHECK(contains(client.ask("MULTI; INCR k; EXPIRE k 5; EXEC"), "+QUEUED; -EXECABORT"));
@@ -40,9 +40,9 @@ std::string afterDoubt(const char* commands, const char* script = nullptr) {
   if (script != nullptr) mesh.enableScripts(10'000);
   RedisClient client(mesh);
   client.ask("SET {s}k 100; SET {s}old 7; SET elsewhere 8");
-  mesh.install(rows::epochOf(SLOTS, 3, 2, "1 2", false));
+  mesh.install(replica_sets::epochOf(SLOTS, 3, 2, "1 2", false));
   mesh.copies(1).slots.awaitCopies(EVERY_SLOT, 3);
-  mesh.copies(1).slots.finishTakeOver(3, EVERY_SLOT, SlotFlag::POSSIBLE_LOSS);
+  mesh.copies(1).slots.finishFailover(3, EVERY_SLOT, SlotFlag::POSSIBLE_LOSS);
   std::string replies = client.ask(commands);
   if (script != nullptr) replies += client.call({"EVAL", script, "2", "{s}k", "{s}old"});
   CHECK(!contains(replies, "-ERR") && !contains(replies, "-EXEC"));

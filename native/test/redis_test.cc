@@ -239,7 +239,7 @@ TEST("no client can send the commands or the frames of nodes") {
   redis::appendWord(&batch, task);
   appendTasks(&socket.input, 7, 0, batch);
   mesh.carry();
-  wire::onlyOf(wire::responses(socket.output), Status::REFUSED, 7);
+  wire::onlyOf(wire::parseResponses(socket.output), Status::REFUSED, 7);
   CHECK(mesh.total(&Counters::requests) == 0);
 }
 
@@ -258,9 +258,9 @@ std::string storedAt(Host& host, const std::string& key) {
   static std::string out(VALUE_BYTES_MAX, 0);
   Operation operation = check::operation(protocol::Opcode::GET, key, {}, ReadLevel::DEGRADED);
   host.worker->prepare(&operation, 1);
-  const Answer answer = host.worker->execute(operation, out.data());
-  CHECK(answer.status == Status::OK || answer.status == Status::NOT_FOUND);
-  return answer.status == Status::OK ? out.substr(0, answer.valueBytes) : "(nil)";
+  const OperationResult result = host.worker->execute(operation, out.data());
+  CHECK(result.status == Status::OK || result.status == Status::NOT_FOUND);
+  return result.status == Status::OK ? out.substr(0, result.valueBytes) : "(nil)";
 }
 
 void fill(RedisClient& client) {
@@ -357,7 +357,7 @@ TEST("a commit that no replica confirms says that it may have been applied, and 
   Mesh mesh({2, 2, WriteLevel::QUORUM});
   RedisClient client(mesh);
   const std::string k = mesh.key(0);
-  mesh.link(1, 2).holdsAnswers = true;
+  mesh.link(1, 2).holdsResponses = true;
   client.ask("MULTI; APPEND " + k + "a x; APPEND " + k + "b x; EXEC");
   mesh.pass(6'000);
   CHECK(contains(client.heard(), "may have been applied"));
@@ -392,7 +392,7 @@ TEST("a commit changes nothing if another worker has changed a key that it read"
 bool rewrite(Worker& worker, const std::string& tag, check::Random& random) {
   const std::string keys[] = {tag + "a", tag + "b", tag + "c"};
   for (;;) {
-    worker.beginChunk();
+    worker.beginTimeSlice();
     Budget budget(monotonicNs);
     redis::Transaction transaction(worker, 0, budget);
     std::set<char> marks;

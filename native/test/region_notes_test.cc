@@ -159,9 +159,9 @@ TEST("a clear is noted once it has succeeded, and spares the notes") {
 
 TEST("a node without slots leaves a shared clear to the others") {
   Followed cluster(2);
-  const std::vector<Response> answers = cluster.ask(2, clear("s:"));
-  onlyOf(answers, Status::OK, 1);
-  CHECK(henge::load<uint64_t>(answers[0].extras.data() + 8) == henge::protocol::Horizon::SOME_MARKED);
+  const std::vector<Response> responses = cluster.ask(2, clear("s:"));
+  onlyOf(responses, Status::OK, 1);
+  CHECK(henge::load<uint64_t>(responses[0].extras.data() + 8) == henge::protocol::Horizon::SOME_MARKED);
 }
 
 TEST("a replayed clear spares sessions on every copy") {

@@ -42,7 +42,7 @@ void runAlone(Cluster& cluster, const std::string& request) {
 void leadInDoubt(Cluster& cluster) {
   cluster.installAll(3, "1 2", false);
   cluster.node(1).copies().slots.awaitCopies(ALL_SLOTS, 3);
-  cluster.node(1).copies().slots.finishTakeOver(3, ALL_SLOTS, henge::SlotFlag::POSSIBLE_LOSS);
+  cluster.node(1).copies().slots.finishFailover(3, ALL_SLOTS, henge::SlotFlag::POSSIBLE_LOSS);
 }
 
 }  // namespace
@@ -52,7 +52,7 @@ TEST("a write is refused only when the copies of its level have the value that r
     Synced cluster(3);
     runAlone(cluster, set(1, "k", "v"));
     cluster.say(request);
-    cluster.answer(1, 3, cluster.deliver(1, 3, cluster.take(1, 3)));
+    cluster.respond(1, 3, cluster.deliver(1, 3, cluster.take(1, 3)));
     CHECK(cluster.heard().empty());
     onlyOf(cluster.ask(""), status, 2);
     CHECK(onlyOf(cluster.ask(2, get(3, "k", DEGRADED)), Status::OK, 3) == "v");
@@ -121,9 +121,9 @@ TEST("while copies are awaited, a quorum that needs the old value waits until th
   cluster.ask(set(1, "k", "v"));
   leadInDoubt(cluster);
   for (const auto& [request, status] : requests) {
-    const std::vector<Response> answers = cluster.ask(request);
-    onlyOf(answers, Status::NOT_READY, 2);
-    CHECK(answers[0].hints == henge::protocol::Hint::LACKING);
+    const std::vector<Response> responses = cluster.ask(request);
+    onlyOf(responses, Status::NOT_READY, 2);
+    CHECK(responses[0].hints == henge::protocol::Hint::LACKING);
   }
   CHECK(onlyOf(cluster.ask(get(3, "k")), Status::OK, 3) == "v");
   onlyOf(cluster.ask(set(4, "k", "v", QUORUM)), Status::OK, 4);

@@ -21,7 +21,7 @@ TEST("a write at level quorum is answered when a majority has it, and at level a
   CHECK(cluster.heard().empty());
   const std::string requests = cluster.take(1, 2);
   CHECK(idsOf(requests).size() == 2);
-  CHECK(cluster.answer(1, 2, cluster.deliver(1, 2, requests)) == 0);
+  CHECK(cluster.respond(1, 2, cluster.deliver(1, 2, requests)) == 0);
   onlyOf(cluster.heard(), Status::OK, 1);
   cluster.carry();
   onlyOf(cluster.heard(), Status::OK, 2);
@@ -32,7 +32,7 @@ TEST("a write that a copy refused because of a newer epoch is sent again in that
   cluster.say(set(1, "k", "v", QUORUM));
   const std::vector<uint32_t> ids = idsOf(cluster.take(1, 2));
   CHECK(ids.size() == 1);
-  cluster.answer(1, 2, acknowledgement(ids[0], Status::STALE, bytesOf(uint32_t{2})));
+  cluster.respond(1, 2, acknowledgement(ids[0], Status::STALE, bytesOf(uint32_t{2})));
   CHECK(cluster.heard().empty());
   cluster.installAll(2, "1 2");
   cluster.node(1).wait(0);
@@ -45,11 +45,11 @@ TEST("a copy that names an epoch that nobody else has keeps no write to other sl
   Synced cluster(3);
   cluster.say(set(1, "k", "v"));
   const uint32_t refused = idsOf(cluster.take(1, 3)).at(0);
-  cluster.answer(1, 3, acknowledgement(refused, Status::STALE, bytesOf(uint32_t{900})));
+  cluster.respond(1, 3, acknowledgement(refused, Status::STALE, bytesOf(uint32_t{900})));
   cluster.carry();
   cluster.say(set(2, "other", "v", QUORUM));
   for (const uint16_t copy : {uint16_t{2}, uint16_t{3}}) {
-    cluster.answer(1, copy, acknowledgement(idsOf(cluster.take(1, copy)).at(0), Status::BUSY));
+    cluster.respond(1, copy, acknowledgement(idsOf(cluster.take(1, copy)).at(0), Status::BUSY));
   }
   cluster.node(1).wait(henge::Leader::ASK_AGAIN_MS);
   cluster.carry();
@@ -109,12 +109,13 @@ enum class Move { WHOLE, WITHOUT_THIRD, WITHOUT_FORMER_AND_THIRD };
 
 // Node 1 will hand everything over to node 2. Node 3 has a copy all the time, unless it is away.
 void beginMove(Cluster& cluster, uint16_t number, Move move) {
-  rows::Epoch made = rows::epochOf(henge::protocol::SLOTS, 2, 3, "1 2 3", false);
-  for (size_t at = 0; at < made.roles.size(); at += henge::ROW_MAX) {
-    made.roles[at] = henge::RowMark::HOME | henge::RowMark::FORMER;
-    if (move != Move::WITHOUT_FORMER_AND_THIRD) made.roles[at] |= henge::RowMark::NEXT;
-    made.roles[at + 1] = henge::RowMark::GOAL | henge::RowMark::NEXT;
-    made.roles[at + 2] = move == Move::WHOLE ? henge::RowMark::NEXT : static_cast<uint8_t>(henge::RowRole::AWAY);
+  replica_sets::Epoch made = replica_sets::epochOf(henge::protocol::SLOTS, 2, 3, "1 2 3", false);
+  for (size_t at = 0; at < made.roles.size(); at += henge::REPLICAS_MAX) {
+    made.roles[at] = henge::ReplicaMark::HOME | henge::ReplicaMark::FORMER;
+    if (move != Move::WITHOUT_FORMER_AND_THIRD) made.roles[at] |= henge::ReplicaMark::NEXT;
+    made.roles[at + 1] = henge::ReplicaMark::GOAL | henge::ReplicaMark::NEXT;
+    made.roles[at + 2] =
+        move == Move::WHOLE ? henge::ReplicaMark::NEXT : static_cast<uint8_t>(henge::ReplicaRole::AWAY);
   }
   CHECK(cluster.node(number).copies().slots.install(made.installation()));
 }
@@ -123,7 +124,7 @@ void beginMove(Cluster& cluster, uint16_t number, Move move) {
 void handOver(Cluster& cluster, const std::string& slots) {
   const std::string frame = encode({HANDOVER, 1, bytesOf(cluster.node(1).copies().slots.installedEpoch()), "", slots});
   cluster.node(1).session().request(cluster.linkOf(1, 2), frame);
-  cluster.answer(1, 2, cluster.deliver(1, 2, cluster.take(1, 2)));
+  cluster.respond(1, 2, cluster.deliver(1, 2, cluster.take(1, 2)));
 }
 
 // A client whose write waits at node 1, which has handed the slot over to node 2 meanwhile. The copies first refused
@@ -137,7 +138,7 @@ void writeBeforeMove(Cluster& cluster, uint8_t level, Move move = Move::WHOLE) {
   for (const uint16_t copy : {uint16_t{2}, uint16_t{3}}) {
     const std::vector<uint32_t> ids = idsOf(cluster.take(1, copy));
     CHECK(ids.size() == 1);
-    cluster.answer(1, copy, acknowledgement(ids[0], Status::STALE, bytesOf(uint32_t{2})));
+    cluster.respond(1, copy, acknowledgement(ids[0], Status::STALE, bytesOf(uint32_t{2})));
     CHECK(isAnyMissed(cluster, copy));
     former.copies().catchUp.begin(copy, ALL_SLOTS);
   }
@@ -190,7 +191,7 @@ TEST("a write that waits during a hand-over is acknowledged even if the change e
 TEST("a node that takes over counts once, so a write at level all still waits for the others") {
   Synced cluster(3);
   cluster.say(set(1, "k", "v", ALL, 0, 500));
-  cluster.answer(1, 2, cluster.deliver(1, 2, cluster.take(1, 2)));
+  cluster.respond(1, 2, cluster.deliver(1, 2, cluster.take(1, 2)));
   cluster.node(1).install(2, "2 1 3", false);
   cluster.node(1).copies().handOver.noteHeir(2, 2, ALL_SLOTS);
   cluster.node(1).wait(0);
@@ -212,7 +213,7 @@ TEST("a waiting write fails before its deadline once no further vote can come") 
     if (then == Then::INHERITED) former.copies().handOver.noteHeir(2, 2, ALL_SLOTS);
     else if (then == Then::SYNCED) former.copies().catchUp.acceptSynced(2, 2, ALL_SLOTS);
     else former.install(3, then == Then::THIRD_LEADS ? "3 2 1" : "1 2 3", false);
-    if (then == Then::LEADS_AGAIN) former.copies().slots.finishTakeOver(3, ALL_SLOTS, 0);
+    if (then == Then::LEADS_AGAIN) former.copies().slots.finishFailover(3, ALL_SLOTS, 0);
     former.wait(henge::Leader::ASK_AGAIN_MS);
     onlyOf(cluster.heard(), Status::NOT_ENOUGH_REPLICAS, 1);
   }
@@ -221,11 +222,11 @@ TEST("a waiting write fails before its deadline once no further vote can come") 
 TEST("acknowledgements of the old row and of the new row are not added up") {
   Synced cluster(4);
   // Node 1 keeps the slots. Node 4 gets a copy in place of node 2, and node 3 is only just back.
-  rows::Epoch made = rows::epochOf(henge::protocol::SLOTS, 2, 3, "1 2 3 4", false);
-  for (size_t at = 0; at < made.roles.size(); at += henge::ROW_MAX) {
-    made.roles[at] = henge::RowMark::HOME | henge::RowMark::NEXT;
-    made.roles[at + 2] = static_cast<uint8_t>(henge::RowRole::RETURNING);
-    made.roles[at + 3] = static_cast<uint8_t>(henge::RowRole::RECEIVER) | henge::RowMark::NEXT;
+  replica_sets::Epoch made = replica_sets::epochOf(henge::protocol::SLOTS, 2, 3, "1 2 3 4", false);
+  for (size_t at = 0; at < made.roles.size(); at += henge::REPLICAS_MAX) {
+    made.roles[at] = henge::ReplicaMark::HOME | henge::ReplicaMark::NEXT;
+    made.roles[at + 2] = static_cast<uint8_t>(henge::ReplicaRole::RETURNING);
+    made.roles[at + 3] = static_cast<uint8_t>(henge::ReplicaRole::RECEIVER) | henge::ReplicaMark::NEXT;
   }
   for (const uint16_t number : {uint16_t{1}, uint16_t{2}, uint16_t{3}, uint16_t{4}})
     CHECK(cluster.node(number).copies().slots.install(made.installation()));
@@ -251,11 +252,11 @@ TEST("a quorum read is answered when a majority has the returned version") {
   cluster.ask(set(1, "k", "v"));
   cluster.say(get(2, "k", QUORUM) + get(3, "none", QUORUM));
   CHECK(cluster.heard().empty());
-  cluster.answer(1, 3, cluster.deliver(1, 3, cluster.take(1, 3)));
-  const std::vector<Response> answers = cluster.heard();
-  CHECK(answers.size() == 2);
-  CHECK(is(answers[0], Status::OK, 2) && answers[0].value == "v");
-  CHECK(is(answers[1], Status::NOT_FOUND, 3));
+  cluster.respond(1, 3, cluster.deliver(1, 3, cluster.take(1, 3)));
+  const std::vector<Response> responses = cluster.heard();
+  CHECK(responses.size() == 2);
+  CHECK(is(responses[0], Status::OK, 2) && responses[0].value == "v");
+  CHECK(is(responses[1], Status::NOT_FOUND, 3));
 }
 
 TEST("a quorum read returns a value that only the leader has only after a replica has it too") {
@@ -266,10 +267,10 @@ TEST("a quorum read returns a value that only the leader has only after a replic
   cluster.cut(1, 2);
   cluster.ask(encode({DELETE, 4, "", "gone"}));
   cluster.link(1, 2);
-  const std::vector<Response> answers = cluster.ask(get(5, "k", QUORUM) + get(6, "gone", QUORUM));
-  CHECK(answers.size() == 2);
-  CHECK(is(answers[0], Status::OK, 5) && answers[0].value == "v");
-  CHECK(is(answers[1], Status::NOT_FOUND, 6));
+  const std::vector<Response> responses = cluster.ask(get(5, "k", QUORUM) + get(6, "gone", QUORUM));
+  CHECK(responses.size() == 2);
+  CHECK(is(responses[0], Status::OK, 5) && responses[0].value == "v");
+  CHECK(is(responses[1], Status::NOT_FOUND, 6));
   cluster.node(1).copies().catchUp.begin(2, ALL_SLOTS);
   cluster.sync();
   CHECK(onlyOf(cluster.ask(2, get(1, "k", NEAREST)), Status::OK, 1) == "v");
@@ -345,13 +346,13 @@ TEST("a copy that is not in sync answers compared reads with its epoch, and mark
   cluster.node(2).install(3, "1 2", false);  // it missed an epoch
   onlyOf(cluster.ask(2, get(2, "k", DEGRADED_META)), Status::NOT_IN_SYNC, 2);
   const uint8_t compared = DEGRADED_META | henge::protocol::RequestFlag::COMPARED;
-  const std::vector<Response> answers = cluster.ask(2, get(3, "k", compared) + get(4, "none", compared));
-  CHECK(answers.size() == 2 && is(answers[0], Status::OK, 3) && is(answers[1], Status::NOT_FOUND, 4));
-  CHECK(answers[0].value == "v");
-  for (const Response& answer : answers) {
-    CHECK((answer.hints & henge::protocol::Hint::LACKING) != 0);
-    CHECK(answer.extras.size() == henge::protocol::META_BYTES + 4);
-    CHECK(henge::load<uint32_t>(answer.extras.data() + henge::protocol::META_BYTES) == 3);
+  const std::vector<Response> responses = cluster.ask(2, get(3, "k", compared) + get(4, "none", compared));
+  CHECK(responses.size() == 2 && is(responses[0], Status::OK, 3) && is(responses[1], Status::NOT_FOUND, 4));
+  CHECK(responses[0].value == "v");
+  for (const Response& result : responses) {
+    CHECK((result.hints & henge::protocol::Hint::LACKING) != 0);
+    CHECK(result.extras.size() == henge::protocol::META_BYTES + 4);
+    CHECK(henge::load<uint32_t>(result.extras.data() + henge::protocol::META_BYTES) == 3);
   }
 }
 

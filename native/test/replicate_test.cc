@@ -17,16 +17,16 @@ TEST("the writes of one chunk are acknowledged by one OK with the id of the last
   const std::vector<uint32_t> ids = idsOf(requests);
   CHECK(ids.size() == 100);
   for (uint32_t i = 1; i < 100; i++) CHECK(ids[i] == ids[i - 1] + 1);
-  const std::string answers = cluster.deliver(1, 2, requests);
-  onlyOf(wire::responses(answers), Status::OK, ids.back());
-  cluster.answer(1, 2, answers);
+  const std::string responses = cluster.deliver(1, 2, requests);
+  onlyOf(wire::parseResponses(responses), Status::OK, ids.back());
+  cluster.respond(1, 2, responses);
   CHECK(cluster.heard().size() == 100);
 }
 
 TEST("a replica asks for an item that clients use at the leader, and that it lacks") {
   Synced cluster(2);
   cluster.say(set(1, "used", "v") + set(2, "unused", "v"));
-  cluster.answer(1, 2, acknowledgement(idsOf(cluster.take(1, 2)).back()));  // though node 2 has neither
+  cluster.respond(1, 2, acknowledgement(idsOf(cluster.take(1, 2)).back()));  // though node 2 has neither
   cluster.heard();
   // A use is news only if some time has passed, and time passes as memory is filled.
   for (uint32_t i = 0; i < 100; i++) cluster.ask(set(3, "k" + std::to_string(i), std::string(50'000, 'v')));
@@ -45,14 +45,14 @@ TEST("answers to JavaScript's requests on a link may come in any order, and ackn
   const uint32_t second = session.request(link, encode({PROBE, 1}));
   CHECK(second == first + 2);
   CHECK(idsOf(cluster.take(1, 2)) == std::vector<uint32_t>({first, first + 1, second}));
-  CHECK(cluster.answer(1, 2, acknowledgement(second)) == 0 && session.hasNews());
+  CHECK(cluster.respond(1, 2, acknowledgement(second)) == 0 && session.hasNews());
   CHECK(cluster.heard().empty());
-  cluster.answer(1, 2, acknowledgement(first, Status::BUSY) + acknowledgement(first + 1));
+  cluster.respond(1, 2, acknowledgement(first, Status::BUSY) + acknowledgement(first + 1));
   onlyOf(cluster.heard(), Status::OK, 1);
-  const std::vector<henge::LinkAnswer> answers = session.leader().takeAnswers();
-  CHECK(answers.size() == 2);
-  CHECK(answers[0].connection == link && answers[0].requestId == second && answers[0].status == 0);
-  CHECK(answers[1].requestId == first && answers[1].status == static_cast<uint8_t>(Status::BUSY));
+  const std::vector<henge::LinkReply> responses = session.leader().takeReplies();
+  CHECK(responses.size() == 2);
+  CHECK(responses[0].connection == link && responses[0].requestId == second && responses[0].status == 0);
+  CHECK(responses[1].requestId == first && responses[1].status == static_cast<uint8_t>(Status::BUSY));
 }
 
 TEST("an answer without a request ends the link, and so do malformed bytes") {
@@ -61,7 +61,7 @@ TEST("an answer without a request ends the link, and so do malformed bytes") {
     Synced cluster(2);
     cluster.say(set(1, "k", "v"));
     cluster.take(1, 2);
-    CHECK((cluster.answer(1, 2, nonsense) & CLOSE) != 0);
+    CHECK((cluster.respond(1, 2, nonsense) & CLOSE) != 0);
   }
 }
 
@@ -71,7 +71,7 @@ TEST("answers on a link work the same however their bytes are split") {
   for (uint32_t id = 1; id <= 20; id++) writes += set(id, "k", "v", QUORUM);
   cluster.say(writes);
   for (const uint32_t id : idsOf(cluster.take(1, 2))) {
-    for (const char byte : acknowledgement(id)) cluster.answer(1, 2, std::string(1, byte));
+    for (const char byte : acknowledgement(id)) cluster.respond(1, 2, std::string(1, byte));
   }
   CHECK(cluster.heard().size() == 20);
 }
@@ -88,9 +88,9 @@ TEST("writes in flight count as missed when their link ends, and wait until thei
   CHECK(cluster.node(1).session().hasNews());
   cluster.node(1).wait(500);
   onlyOf(cluster.heard(), Status::NOT_ENOUGH_REPLICAS, 1);
-  const std::vector<henge::LinkAnswer> answers = cluster.node(1).session().leader().takeAnswers();
-  CHECK(answers.size() == 1);
-  CHECK(answers[0].requestId == probe && answers[0].status == henge::LinkAnswer::LOST);
+  const std::vector<henge::LinkReply> responses = cluster.node(1).session().leader().takeReplies();
+  CHECK(responses.size() == 1);
+  CHECK(responses[0].requestId == probe && responses[0].status == henge::LinkReply::LOST);
   cluster.link(1, 2);
   cluster.say(set(2, "other", "v"));
   CHECK(idsOf(cluster.take(1, 2)).size() == 1);
@@ -100,7 +100,7 @@ TEST("a refusal that skips an older request ends the link, and all writes in fli
   Synced cluster(2);
   cluster.say(set(1, "k", "v", QUORUM) + set(2, "k", "w", QUORUM));
   const std::vector<uint32_t> ids = idsOf(cluster.take(1, 2));
-  CHECK((cluster.answer(1, 2, acknowledgement(ids[1], Status::BUSY)) & CLOSE) != 0);
+  CHECK((cluster.respond(1, 2, acknowledgement(ids[1], Status::BUSY)) & CLOSE) != 0);
   cluster.cut(1, 2);
   CHECK(cluster.heard().empty());
   CHECK(isAnyMissed(cluster, 2));
@@ -123,14 +123,14 @@ TEST("a replica that stands still neither fills its leader's memory with frames 
     cluster.say(set(id, "k" + std::to_string(id % 16), value));
     requests += cluster.take(1, 2);
   }
-  CHECK(requests.size() >= henge::Link::UNANSWERED_BYTES_MAX);
-  CHECK(requests.size() < henge::Link::UNANSWERED_BYTES_MAX + 2 * value.size());
+  CHECK(requests.size() >= henge::Link::OUTSTANDING_BYTES_MAX);
+  CHECK(requests.size() < henge::Link::OUTSTANDING_BYTES_MAX + 2 * value.size());
   cluster.say(set(id + 1, "k", "v", QUORUM));
   cluster.say(set(id + 2, "k", "v"));
   CHECK(cluster.take(1, 2).empty());
-  const std::vector<Response> answers = cluster.heard();
-  CHECK(is(answers[answers.size() - 2], Status::NOT_READY, id + 1) && is(answers.back(), Status::OK, id + 2));
-  cluster.answer(1, 2, cluster.deliver(1, 2, requests));
+  const std::vector<Response> responses = cluster.heard();
+  CHECK(is(responses[responses.size() - 2], Status::NOT_READY, id + 1) && is(responses.back(), Status::OK, id + 2));
+  cluster.respond(1, 2, cluster.deliver(1, 2, requests));
   onlyOf(cluster.ask(set(id + 3, "k", "v", QUORUM)), Status::OK, id + 3);
 }
 
@@ -154,9 +154,9 @@ TEST("a leader that missed the next leader's epoch gets no quorum from a replica
   Synced cluster(2);
   cluster.node(2).install(2, "2 1", false);
   cluster.say(set(1, "k", "v", QUORUM));
-  const std::string answers = cluster.deliver(1, 2, cluster.take(1, 2));
-  CHECK(wire::responses(answers).at(0).status == static_cast<uint8_t>(Status::STALE));
-  CHECK(cluster.answer(1, 2, answers) == BEHIND);
+  const std::string responses = cluster.deliver(1, 2, cluster.take(1, 2));
+  CHECK(wire::parseResponses(responses).at(0).status == static_cast<uint8_t>(Status::STALE));
+  CHECK(cluster.respond(1, 2, responses) == BEHIND);
   onlyOf(cluster.ask(set(2, "k", "w")), Status::NOT_READY, 2);
   cluster.node(1).install(2, "2 1", false);
   cluster.node(1).wait(henge::Leader::WAIT_MS);
@@ -171,9 +171,9 @@ TEST("a frame from a newer epoch waits until that epoch is installed") {
   CHECK(cluster.deliver(1, 2, requests).empty());
   CHECK(cluster.node(2).flags == BEHIND);
   cluster.node(2).install(2, "1 2");
-  const std::string answers = cluster.deliver(1, 2, "");
+  const std::string responses = cluster.deliver(1, 2, "");
   CHECK(cluster.node(2).flags == 0);
-  cluster.answer(1, 2, answers);
+  cluster.respond(1, 2, responses);
   onlyOf(cluster.heard(), Status::OK, 1);
 }
 
@@ -182,7 +182,7 @@ TEST("a connection ends if a frame or an answer on it names an epoch that no nod
   Synced cluster(2);
   cluster.say(set(1, "k", "v"));
   const uint32_t id = idsOf(cluster.take(1, 2)).at(0);
-  CHECK((cluster.answer(1, 2, acknowledgement(id, Status::STALE, bytesOf(ABSURD))) & CLOSE) != 0);
+  CHECK((cluster.respond(1, 2, acknowledgement(id, Status::STALE, bytesOf(ABSURD))) & CLOSE) != 0);
   std::string query;
   henge::appendQuery(&query, 1, {ABSURD, 0, {}, "key"});
   cluster.deliver(1, 2, query);
@@ -199,9 +199,9 @@ TEST("a node that no longer leads answers its waiting reads at once, and its wai
   CHECK(cluster.heard().empty());
   cluster.node(1).install(2, "2 1", false);
   cluster.node(1).wait(0);
-  const std::vector<Response> answers = cluster.heard();
-  CHECK(answers.size() == 1);
-  CHECK(is(answers[0], Status::NOT_READY, 3));
+  const std::vector<Response> responses = cluster.heard();
+  CHECK(responses.size() == 1);
+  CHECK(is(responses[0], Status::NOT_READY, 3));
 }
 
 TEST("a write is answered at its deadline, and a later acknowledgement has no effect") {
@@ -214,10 +214,10 @@ TEST("a write is answered at its deadline, and a later acknowledgement has no ef
   onlyOf(cluster.heard(), Status::NOT_ENOUGH_REPLICAS, 1);
   cluster.node(1).pass(henge::Leader::WAIT_MS);
   cluster.say(encode({NOOP, 3}));
-  const std::vector<Response> answers = cluster.heard();
-  CHECK(answers.size() == 2);
-  CHECK(is(answers[0], Status::OK, 3) && is(answers[1], Status::NOT_ENOUGH_REPLICAS, 2));
-  CHECK(cluster.answer(1, 2, cluster.deliver(1, 2, requests)) == 0);
+  const std::vector<Response> responses = cluster.heard();
+  CHECK(responses.size() == 2);
+  CHECK(is(responses[0], Status::OK, 3) && is(responses[1], Status::NOT_ENOUGH_REPLICAS, 2));
+  CHECK(cluster.respond(1, 2, cluster.deliver(1, 2, requests)) == 0);
   CHECK(!isAnyMissed(cluster, 2));
 }
 
@@ -233,13 +233,13 @@ TEST("requests beyond the limit of waiting ones are refused before they have any
     CHECK(cluster.heard(1, clients.back()).empty());
   }
   cluster.say(set(most + 1, "last", "v", QUORUM) + get(most + 2, "last"));
-  const std::vector<Response> answers = cluster.heard();
-  CHECK(answers.size() == 2);
-  CHECK(is(answers[0], Status::BUSY, most + 1) && is(answers[1], Status::NOT_FOUND, most + 2));
+  const std::vector<Response> responses = cluster.heard();
+  CHECK(responses.size() == 2);
+  CHECK(is(responses[0], Status::BUSY, most + 1) && is(responses[1], Status::NOT_FOUND, most + 2));
   cluster.carry();
-  size_t answered = 0;
-  for (const int32_t client : clients) answered += cluster.heard(1, client).size();
-  CHECK(answered == most);
+  size_t responded = 0;
+  for (const int32_t client : clients) responded += cluster.heard(1, client).size();
+  CHECK(responded == most);
 }
 
 TEST("a request of JavaScript beyond the limit is refused, and the link goes on") {
@@ -259,7 +259,7 @@ TEST("the answer for a client that is gone is dropped") {
   cluster.say(1, client, set(1, "k", "v", QUORUM));
   cluster.node(1).session().disconnect(client);
   const int32_t next = cluster.client(1);
-  CHECK(cluster.answer(1, 2, cluster.deliver(1, 2, cluster.take(1, 2))) == 0);
+  CHECK(cluster.respond(1, 2, cluster.deliver(1, 2, cluster.take(1, 2))) == 0);
   CHECK(cluster.heard(1, next).empty());
 }
 
@@ -268,7 +268,7 @@ TEST("a connection that has not proved to be a node cannot change a replica behi
   cluster.say(set(1, "k", "v"));
   const std::string request = cluster.take(1, 2);
   const int32_t nameless = cluster.node(2).openPeer(0);
-  CHECK(wire::responses(cluster.node(2).execute(nameless, request)).at(0).status ==
+  CHECK(wire::parseResponses(cluster.node(2).execute(nameless, request)).at(0).status ==
         static_cast<uint8_t>(Status::REFUSED));
 }
 

@@ -84,11 +84,11 @@ TEST("writes of a killed worker that its peer did not acknowledge count as misse
     const PeerBits bits = leader.copies().catchUp.peerBits(2);
     for (uint32_t i = diary->acknowledged.load(); i < diary->begun.load(); i++) {
       const std::string name = nameOf(run, i);
-      const Answer answer = leader.act(Opcode::GET, name, Flag::WANT_META);
-      if (answer.status != Status::OK) continue;
+      const OperationResult result = leader.act(Opcode::GET, name, Flag::WANT_META);
+      if (result.status != Status::OK) continue;
       written++;
       CHECK(hasSlot(bits.missed, leader.slotOf(name)));
-      CHECK(bits.sinceMs <= answer.version.time >> 16);
+      CHECK(bits.sinceMs <= result.version.time >> 16);
     }
     missed += isEmpty(bits.missed) ? 0 : 1;
     CHECK((static_cast<uint8_t>(bits.missed[0]) & static_cast<uint8_t>(bits.synced[0])) == 0);
@@ -105,7 +105,7 @@ TEST("a kill during the installation of an epoch leaves no slot with the state o
   Node node(1);
   node.install(1, 2, "2 1");
   uint32_t interrupted = 0;
-  const auto rowOf = [](uint32_t epoch) { return epoch % 3 == 0 ? "3 1" : epoch % 3 == 1 ? "2 1" : "1 2"; };
+  const auto replicaSetOf = [](uint32_t epoch) { return epoch % 3 == 0 ? "3 1" : epoch % 3 == 1 ? "2 1" : "1 2"; };
   for (uint32_t run = 0; run < KILLS; run++) {
     runAndKill(node, random, diary, [&] {
       Failure failure;
@@ -113,22 +113,23 @@ TEST("a kill during the installation of an epoch leaves no slot with the state o
       for (;;) {
         const uint32_t epoch = worker->copies().slots.installedEpoch() + 1;
         diary->begun.store(epoch);
-        worker->copies().slots.install(rows::epochOf(SLOTS, epoch, 2, rowOf(epoch), false).installation());
+        worker->copies().slots.install(
+            replica_sets::epochOf(SLOTS, epoch, 2, replicaSetOf(epoch), false).installation());
         for (const uint16_t leader : {uint16_t{2}, uint16_t{3}})
           worker->copies().catchUp.acceptSynced(leader, epoch, ALL);
-        worker->copies().slots.finishTakeOver(epoch, ALL, 0);
+        worker->copies().slots.finishFailover(epoch, ALL, 0);
         worker->copies().catchUp.declareSynced(2, ALL);
       }
     });
     CHECK(node.knowsItsSlots());
     const uint32_t epoch = node.memory->epoch() + 1;
     if (diary->begun.load() == epoch) interrupted++;
-    CHECK(node.install(epoch, 2, rowOf(epoch)));
+    CHECK(node.install(epoch, 2, replicaSetOf(epoch)));
     const bool leads = epoch % 3 == 2;
     const PeerBits bits = node.copies().catchUp.peerBits(2);
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
       CHECK(node.worker().view().slots[slot].epoch == epoch);
-      CHECK(node.state(slot) == (leads ? SlotState::TAKING_OVER : SlotState::JOINING));
+      CHECK(node.state(slot) == (leads ? SlotState::FAILING_OVER : SlotState::JOINING));
       CHECK(!hasSlot(bits.synced, slot));
     }
     node.setClock(node.ms + 1);

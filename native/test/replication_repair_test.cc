@@ -34,9 +34,9 @@ TEST("the watermark stays at the clock of a worker that is in the middle of a ch
   pair.leader.addWorker();
   const uint64_t startMs = pair.leader.ms;
   pair.leader.memory->setClock(startMs + 100);
-  pair.leader.worker().beginChunk();
+  pair.leader.worker().beginTimeSlice();
   CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs);
-  pair.leader.workers.back()->beginChunk();
+  pair.leader.workers.back()->beginTimeSlice();
   CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs + 100);
 }
 

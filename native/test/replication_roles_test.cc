@@ -20,7 +20,7 @@ TEST("a write is refused before it is applied if too few copies could acknowledg
   CHECK(leader.set("key", "value", 1).status == Status::OK);
   CHECK(leader.worker().written().linkCount == 1);
   CHECK(leader.set("key", "value", 2).status == Status::NOT_READY);
-  CHECK(leader.act(Opcode::GET, "key", ReadLevel::QUORUM).rowLinkCount == 1);
+  CHECK(leader.act(Opcode::GET, "key", ReadLevel::QUORUM).replicaLinkCount == 1);
   Link toThird(leader, leader.worker(), third);
   CHECK(leader.set("key", "value", 2).status == Status::OK);
   CHECK(leader.worker().written().linkCount == 2);
@@ -43,8 +43,8 @@ TEST("each slot state serves exactly the allowed operations") {
       {SlotState::JOINING, 0, "[9]", "[9]", "[15]", "[15]", Status::MOVED},
       {SlotState::REPLICA, 0, "[9]", "[9]", "v", "v", Status::MOVED},
       {SlotState::REPLICA, SlotFlag::DETACHED, "[9]", "[9]", "[15]", "v", Status::MOVED},
-      {SlotState::TAKING_OVER, 0, "[14]", "[14]", "[15]", "[15]", Status::NOT_READY},
-      {SlotState::TAKING_OVER, SlotFlag::DETACHED, "[14]", "[14]", "[15]", "v", Status::NOT_READY},
+      {SlotState::FAILING_OVER, 0, "[14]", "[14]", "[15]", "[15]", Status::NOT_READY},
+      {SlotState::FAILING_OVER, SlotFlag::DETACHED, "[14]", "[14]", "[15]", "v", Status::NOT_READY},
       {SlotState::PRIMARY, SlotFlag::DEPOSED, "[14]", "[14]", "[15]", "[15]", Status::NOT_READY},
       {SlotState::PRIMARY, SlotFlag::MERGING, "v", "[14]", "v", "v", Status::OK},
       {SlotState::PRIMARY, SlotFlag::POSSIBLE_LOSS, "v", "v", "v", "v", Status::OK},
@@ -102,8 +102,8 @@ TEST("a miss of a quorum read has the version of the deleted or expired item") {
   CHECK(pair.leader.act(Opcode::GET, "key", ReadLevel::QUORUM).version == deleted);
   const Version expired = pair.wrote(pair.leader.run(operation(Opcode::SET, "brief", "v", 0, 10))).version;
   pair.advance(10);
-  const Answer answer = pair.leader.act(Opcode::GET, "brief", ReadLevel::QUORUM);
-  CHECK(answer.status == Status::NOT_FOUND && answer.version == expired);
+  const OperationResult result = pair.leader.act(Opcode::GET, "brief", ReadLevel::QUORUM);
+  CHECK(result.status == Status::NOT_FOUND && result.version == expired);
 }
 
 TEST("copies are compared by version") {
@@ -182,7 +182,7 @@ TEST("a new leader whose clock is an hour behind stamps its writes above the ver
   CHECK(pair.link.deliver() == Applied::APPLIED);
   CHECK(!pair.isMissed("key") && pair.copy.get("key", ReadLevel::NEAREST) == "v");
   pair.copy.install(2, 2, "2 1");
-  pair.copy.copies().slots.finishTakeOver(2, ALL, 0);
+  pair.copy.copies().slots.finishFailover(2, ALL, 0);
   CHECK(ahead.time < pair.copy.set("key", "w").version.time);
 }
 
@@ -218,7 +218,7 @@ TEST("a new leader stamps no version below the former leader's watermark") {
   Pair pair;
   pair.copy.copies().peers.heard(1, 1, pair.copy.ms + 5'000);
   pair.copy.install(2, 2, "2 1");
-  pair.copy.copies().slots.finishTakeOver(2, ALL, 0);
+  pair.copy.copies().slots.finishFailover(2, ALL, 0);
   CHECK(pair.copy.set("key", "v").version.time >> 16 >= pair.copy.ms + 5'000);
 }
 
@@ -238,7 +238,7 @@ TEST("a new leader merges the items of the other copies, and passes them on") {
   toThird.deliverAll();
   for (Node* node : {&second, &third}) node->install(2, 3, "2 3 1-");
   const uint32_t slot = second.slotOf("third's");
-  CHECK(second.state(slot) == SlotState::TAKING_OVER && third.state(slot) == SlotState::JOINING);
+  CHECK(second.state(slot) == SlotState::FAILING_OVER && third.state(slot) == SlotState::JOINING);
   // The old leader has everything that it led. Of the third node nothing is known.
   CHECK(!hasSlot(second.copies().catchUp.peerBits(1).missed, slot));
   CHECK(hasSlot(second.copies().catchUp.peerBits(3).whole, slot));
@@ -253,7 +253,7 @@ TEST("a new leader merges the items of the other copies, and passes them on") {
     }
   }
   CHECK(hasSlot(second.copies().catchUp.peerBits(1).missed, slot));
-  second.copies().slots.finishTakeOver(2, ALL, 0);
+  second.copies().slots.finishFailover(2, ALL, 0);
   CHECK(second.get("third's") == "v" && second.get("both") == "v");
   Link link(second, second.worker(), third);
   catchUp(second, second.worker(), third);
@@ -276,7 +276,7 @@ TEST("a replica that loses another replica and then its leader trusts its own co
     CHECK(copy.state(0) == SlotState::REPLICA && copy.flags(0) == SlotFlag::UNPROVEN);
     copy.copies().peers.noteProven(1, isProven ? 2 : 1);
     copy.install(3, 3, "2 1- 3-");
-    CHECK(copy.state(0) == SlotState::TAKING_OVER && copy.flags(0) == (isProven ? SlotFlag::DETACHED : 0));
+    CHECK(copy.state(0) == SlotState::FAILING_OVER && copy.flags(0) == (isProven ? SlotFlag::DETACHED : 0));
   }
 }
 
@@ -284,11 +284,11 @@ TEST("a take-over can end only in the epoch in which it began") {
   Pair pair;
   pair.copy.install(2, 2, "2 1-");
   pair.copy.install(3, 2, "2 1~");
-  pair.copy.copies().slots.finishTakeOver(2, ALL, 0);
-  CHECK(pair.copy.state(0) == SlotState::TAKING_OVER && pair.copy.flags(0) == SlotFlag::DETACHED);
-  pair.copy.copies().slots.finishTakeOver(3, onlySlot(5), SlotFlag::POSSIBLE_LOSS);
+  pair.copy.copies().slots.finishFailover(2, ALL, 0);
+  CHECK(pair.copy.state(0) == SlotState::FAILING_OVER && pair.copy.flags(0) == SlotFlag::DETACHED);
+  pair.copy.copies().slots.finishFailover(3, onlySlot(5), SlotFlag::POSSIBLE_LOSS);
   CHECK(pair.copy.state(5) == SlotState::PRIMARY && pair.copy.flags(5) == SlotFlag::POSSIBLE_LOSS);
-  CHECK(pair.copy.state(0) == SlotState::TAKING_OVER);
+  CHECK(pair.copy.state(0) == SlotState::FAILING_OVER);
   pair.copy.copies().slots.clearFlags(ALL, SlotFlag::POSSIBLE_LOSS | SlotFlag::DETACHED);
   CHECK(pair.copy.flags(5) == 0 && pair.copy.flags(0) == SlotFlag::DETACHED);
 }
@@ -313,7 +313,7 @@ TEST("a node that dropped a slot's items does not claim to have been in sync whe
   CHECK(node.flags(slot) == 0);
   node.install(3, 2, "2 1");
   CHECK(node.state(slot) == SlotState::JOINING && node.flags(slot) == 0);
-  CHECK(node.worker().view().row(slot).heldUntilMs == 0);
+  CHECK(node.worker().view().replicaSet(slot).heldUntilMs == 0);
 }
 
 TEST("an epoch is installed only once, and older ones never") {
@@ -321,7 +321,7 @@ TEST("an epoch is installed only once, and older ones never") {
   CHECK(node.install(3, 2, "1 2"));
   CHECK(!node.install(3, 2, "2 1"));
   CHECK(!node.install(2, 2, "2 1"));
-  CHECK(node.memory->epoch() == 3 && node.state(0) == SlotState::TAKING_OVER);
+  CHECK(node.memory->epoch() == 3 && node.state(0) == SlotState::FAILING_OVER);
 }
 
 TEST("peers are added and removed with the rows, but stay while there is a link to them") {
@@ -347,13 +347,13 @@ TEST("a full memory makes room to keep account of a large cluster, also after a 
   node.install(1, 2, "1 2", true);
   const std::string value(4'000, 'v');
   for (uint32_t i = 0; i < 2'000; i++) node.set("key:" + std::to_string(i), value);
-  rows::Epoch epoch = rows::epochOf(SLOTS, 2, 5, "1", false);
+  replica_sets::Epoch epoch = replica_sets::epochOf(SLOTS, 2, 5, "1", false);
   const auto nodeOf = [](uint32_t slot, uint32_t i) { return 100 + 5 * slot + i; };
   const auto install = [&] {
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
-      std::string row = "1";
-      for (uint32_t i = 0; i < 5; i++) row += " " + std::to_string(nodeOf(slot, i));
-      epoch.set(slot, row);
+      std::string replicaSet = "1";
+      for (uint32_t i = 0; i < 5; i++) replicaSet += " " + std::to_string(nodeOf(slot, i));
+      epoch.set(slot, replicaSet);
     }
     CHECK(henge::install(*node.memory, epoch.installation()));
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
@@ -395,9 +395,9 @@ TEST("a former leader that returns with a new memory lacks everything, although 
 TEST("the steward is the living worker with the lowest place") {
   Node node(1);
   Worker& second = node.addWorker();
-  CHECK(node.copies().siblings.isSteward() && !second.copies().siblings.isSteward());
+  CHECK(node.copies().siblings.isMaintenanceWorker() && !second.copies().siblings.isMaintenanceWorker());
   node.kill(0);
-  CHECK(node.copies().siblings.isSteward());
+  CHECK(node.copies().siblings.isMaintenanceWorker());
 }
 
 }  // namespace

@@ -46,8 +46,8 @@ TEST("every kind of write makes the same item on the copy") {
   pair.link.deliverAll();
   for (const char* key : {"set", "number", "text", "large", "gone"}) {
     const uint8_t nearest = ReadLevel::NEAREST | Flag::WANT_META;
-    const Answer here = pair.leader.act(Opcode::GET, key, nearest);
-    const Answer there = pair.copy.act(Opcode::GET, key, nearest);
+    const OperationResult here = pair.leader.act(Opcode::GET, key, nearest);
+    const OperationResult there = pair.copy.act(Opcode::GET, key, nearest);
     CHECK(here.status == there.status && here.version == there.version && here.ttlMs == there.ttlMs);
     CHECK(here.encoding == there.encoding && here.valueBytes == there.valueBytes);
     CHECK(pair.leader.out.substr(0, here.valueBytes) == pair.copy.out.substr(0, here.valueBytes));
@@ -268,9 +268,9 @@ TEST("a node that restarts assumes that the others lack everything") {
       henge::resume(*leader.memory, isClean);
       const PeerBits bits = leader.copies().catchUp.peerBits(2);
       CHECK(isEmpty(bits.synced));
-      CHECK(leader.memory->epoch() == 1 && leader.state(0) == (isClean ? SlotState::PRIMARY : SlotState::TAKING_OVER));
+      CHECK(leader.memory->epoch() == 1 && leader.state(0) == (isClean ? SlotState::PRIMARY : SlotState::FAILING_OVER));
       CHECK(bits.missed == ALL && bits.whole == ALL);
-      leader.copies().slots.finishTakeOver(1, ALL, 0);
+      leader.copies().slots.finishFailover(1, ALL, 0);
       CHECK(leader.get("key") == "value");
       // The copy may believe that it is in sync, so the watermark must not count anything as sent.
       CHECK(leader.copies().peers.watermarkMs(2) == 0);

@@ -167,7 +167,7 @@ TEST("the clock is written once for many inserts, though each is a chunk of its 
     const uint64_t before = learner.time.load();
     const std::string key = "key:" + std::to_string(i);
     const std::string value(100, 'v');
-    world.worker->beginChunk();
+    world.worker->beginTimeSlice();
     CHECK(world.run(*world.worker, check::operation(protocol::Opcode::SET, key, value)).status == protocol::Status::OK);
     if (learner.time.load() != before) writes++;
   }

@@ -44,7 +44,7 @@ TEST("lookups and a walk find every item of an index that shrinks, and turns rou
   for (uint32_t i = 0; i < KEPT; i++) store.set("{a}kept" + std::to_string(i), "v");
   View& view = store.memory->view();
   const uint32_t number = view.segmentOf(slotOf("{a}"));
-  Index index(view, number, store.worker->store().place());
+  Index index(view, number, store.worker->store().workerIndex());
   uint32_t halfShrunk = 0;
   for (uint32_t round = 0; round < 60; round++) {
     flood(store, "{a}", random.below(12'000));

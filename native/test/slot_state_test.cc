@@ -26,16 +26,16 @@ SlotArrival arrival(uint16_t leader, bool isCopy = true, uint32_t epoch = 6) {
 
 TEST("the first leader is primary at once if the cluster is new or it has the only copy") {
   SlotArrival first = arrival(ME, false, 1);
-  CHECK(afterInstall(SlotMoment{}, first).state == SlotState::TAKING_OVER);
+  CHECK(afterInstall(SlotMoment{}, first).state == SlotState::FAILING_OVER);
   first.isFounding = true;
   CHECK(afterInstall(SlotMoment{}, first).state == SlotState::PRIMARY);
-  CHECK(afterInstall(moment(SlotState::NONE, OTHER), first).state == SlotState::TAKING_OVER);
+  CHECK(afterInstall(moment(SlotState::NONE, OTHER), first).state == SlotState::FAILING_OVER);
   SlotArrival alone = arrival(ME, false, 9);
   alone.isAlone = true;
   CHECK(afterInstall(SlotMoment{}, alone).state == SlotState::PRIMARY);
   CHECK(afterInstall(moment(SlotState::PRIMARY, ME, 0, 2), alone).state == SlotState::PRIMARY);
-  CHECK(afterInstall(moment(SlotState::PRIMARY, ME, SlotFlag::GIVEN, 2), alone).state == SlotState::TAKING_OVER);
-  CHECK(afterInstall(moment(SlotState::NONE, OTHER, 0, 2), alone).state == SlotState::TAKING_OVER);
+  CHECK(afterInstall(moment(SlotState::PRIMARY, ME, SlotFlag::GIVEN, 2), alone).state == SlotState::FAILING_OVER);
+  CHECK(afterInstall(moment(SlotState::NONE, OTHER, 0, 2), alone).state == SlotState::FAILING_OVER);
 }
 
 TEST("a leader that missed an epoch takes over before it serves again, and one that missed none goes on") {
@@ -44,7 +44,7 @@ TEST("a leader that missed an epoch takes over before it serves again, and one t
   CHECK(next.state == SlotState::PRIMARY && next.flags == SlotFlag::POSSIBLE_LOSS && next.leaderEpoch == 3 &&
         next.epoch == 6);
   const SlotMoment later = afterInstall(before, arrival(ME, true, 7));
-  CHECK(later.state == SlotState::TAKING_OVER && later.flags == 0 && later.leaderEpoch == 7);
+  CHECK(later.state == SlotState::FAILING_OVER && later.flags == 0 && later.leaderEpoch == 7);
   CHECK(afterInstall(before, arrival(OTHER)).state == SlotState::JOINING);
   CHECK(afterInstall(before, arrival(OTHER, false)).state == SlotState::NONE);
 }
@@ -62,14 +62,14 @@ TEST("a copy stays in sync only if its leader stays the same and it missed no ep
 
 TEST("a copy that missed an epoch or is still joining does not count as in sync when it takes over") {
   const SlotMoment promoted = afterInstall(moment(SlotState::REPLICA, OTHER), arrival(ME));
-  CHECK(promoted.state == SlotState::TAKING_OVER && promoted.flags == SlotFlag::DETACHED && promoted.leaderEpoch == 6);
+  CHECK(promoted.state == SlotState::FAILING_OVER && promoted.flags == SlotFlag::DETACHED && promoted.leaderEpoch == 6);
   const SlotMoment next = afterInstall(promoted, arrival(ME, true, 7));
-  CHECK(next.state == SlotState::TAKING_OVER && next.flags == SlotFlag::DETACHED && next.leaderEpoch == 6);
+  CHECK(next.state == SlotState::FAILING_OVER && next.flags == SlotFlag::DETACHED && next.leaderEpoch == 6);
   CHECK(afterInstall(moment(SlotState::REPLICA, OTHER), arrival(ME, true, 7)).flags == 0);
   CHECK(afterInstall(moment(SlotState::JOINING, OTHER), arrival(ME)).flags == 0);
-  const SlotMoment done = afterTakeOver(promoted, SlotFlag::MERGING | SlotFlag::DEPOSED);
+  const SlotMoment done = afterFailover(promoted, SlotFlag::MERGING | SlotFlag::DEPOSED);
   CHECK(done.state == SlotState::PRIMARY && done.flags == SlotFlag::MERGING);
-  CHECK(afterTakeOver(moment(SlotState::JOINING, OTHER), 0).state == SlotState::JOINING);
+  CHECK(afterFailover(moment(SlotState::JOINING, OTHER), 0).state == SlotState::JOINING);
 }
 
 TEST("a copy whose row lost another copy counts as in sync for the next leader only if its own leader proved it") {
@@ -114,10 +114,10 @@ TEST("a node that handed a slot over remembers it as long as the next leader lea
 
 TEST("a slot of a reopened memory stays primary only after a clean stop or as the only copy") {
   CHECK(afterResume(moment(SlotState::PRIMARY, ME), true, false).state == SlotState::PRIMARY);
-  CHECK(afterResume(moment(SlotState::PRIMARY, ME), false, false).state == SlotState::TAKING_OVER);
+  CHECK(afterResume(moment(SlotState::PRIMARY, ME), false, false).state == SlotState::FAILING_OVER);
   CHECK(afterResume(moment(SlotState::PRIMARY, ME), false, true).state == SlotState::PRIMARY);
   CHECK(afterResume(moment(SlotState::REPLICA, OTHER), true, false).state == SlotState::JOINING);
-  CHECK(afterLoss(moment(SlotState::TAKING_OVER, ME, SlotFlag::DETACHED), false).flags == 0);
+  CHECK(afterLoss(moment(SlotState::FAILING_OVER, ME, SlotFlag::DETACHED), false).flags == 0);
   CHECK(afterLoss(moment(SlotState::REPLICA, OTHER), false).state == SlotState::JOINING);
 }
 

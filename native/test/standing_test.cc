@@ -6,9 +6,9 @@ namespace {
 
 using namespace cluster;
 
-Forfeit install(Node& node, uint32_t epoch, uint32_t rf, const std::string& row) {
+Forfeit install(Node& node, uint32_t epoch, uint32_t rf, const std::string& replicaSet) {
   Installer installer(node.memory->view(), 0);
-  CHECK(installer.install(rows::epochOf(SLOTS, epoch, rf, row, false).installation()));
+  CHECK(installer.install(replica_sets::epochOf(SLOTS, epoch, rf, replicaSet, false).installation()));
   return installer.forfeit();
 }
 
@@ -92,7 +92,7 @@ TEST("with one copy, a node keeps the slots that it led and gets back, and the l
   Node leader(2);
   install(leader, 1, 1, "1");
   install(leader, 2, 1, "2 3*");
-  leader.copies().slots.finishTakeOver(2, ALL, 0);
+  leader.copies().slots.finishFailover(2, ALL, 0);
   leader.act(Opcode::DELETE, "key0");
   const Forfeit left = install(node, 3, 1, "2");
   CHECK(left.droppedItems == 0 && left.keptItems == ITEMS && isEmpty(node.worker().wholeSlots().leftOvers()));

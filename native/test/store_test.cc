@@ -78,7 +78,7 @@ TEST("versions grow, and conditional writes respect their conditions") {
   const Version first = world.set("key", "1").version;
   const Version second = world.set("key", "2").version;
   CHECK(first < second);
-  const Answer met = world.set("key", "3", 0, Flag::IF_ABSENT);
+  const OperationResult met = world.set("key", "3", 0, Flag::IF_ABSENT);
   CHECK(met.status == Status::EXISTS && met.version == second);
   Operation conditional = operation(Opcode::SET, "key", "4", Flag::IF_VERSION);
   conditional.ifVersion = first;
@@ -97,10 +97,10 @@ TEST("a conditional touch moves the expiry of its version only, and makes a new 
   Operation touch = operation(Opcode::TOUCH, "key", {}, Flag::IF_VERSION, 500);
   CHECK(world.run(touch).status == Status::NOT_FOUND);
   touch.ifVersion = world.set("key", "1", 100).version;
-  const Answer touched = world.run(touch);
+  const OperationResult touched = world.run(touch);
   CHECK(touched.status == Status::OK && touch.ifVersion < touched.version);
   touch.ttlMs = 900;
-  const Answer refused = world.run(touch);
+  const OperationResult refused = world.run(touch);
   CHECK(refused.status == Status::VERSION_MISMATCH && refused.version == touched.version);
   CHECK(world.act(Opcode::GET, "key", Flag::WANT_META).ttlMs == 500 && world.get("key") == "1");
 }
@@ -153,9 +153,9 @@ TEST("the tombstones of a delete and of a fill lease differ after the clock was 
   world.advance(STEP_MS);
   world.set("{a}deleted", "value");
   world.advance(-STEP_MS);
-  const auto seemsDeleted = [&](const Answer& answer) {
-    const uint64_t nowMs = world.worker->store().chunkMs();
-    return isOfDelete(answer.version, nowMs + answer.ttlMs, nowMs);
+  const auto seemsDeleted = [&](const OperationResult& result) {
+    const uint64_t nowMs = world.worker->store().cachedNowMs();
+    return isOfDelete(result.version, nowMs + result.ttlMs, nowMs);
   };
   world.act(Opcode::DELETE, "{a}deleted");
   CHECK(seemsDeleted(world.act(Opcode::GET, "{a}deleted", Flag::LEASE)));
@@ -225,8 +225,8 @@ TEST("appending works for every size of a value") {
   for (uint32_t i = 0; expected.size() + 3000 < 256 * 1024; i++) {
     const std::string piece = valueOf(i, 1 + i * 7 % 3000);
     expected += piece;
-    const Answer answer = world.append("key", piece);
-    CHECK(answer.status == Status::OK && answer.number == static_cast<int64_t>(expected.size()));
+    const OperationResult result = world.append("key", piece);
+    CHECK(result.status == Status::OK && result.number == static_cast<int64_t>(expected.size()));
     CHECK(world.get("key") == expected);
   }
   CHECK(world.append("key", std::string(256 * 1024, 'x')).status == Status::TOO_LARGE);
@@ -234,15 +234,15 @@ TEST("appending works for every size of a value") {
 
 TEST("requests for a slot of another node are answered with MOVED") {
   World world;
-  CHECK(henge::install(*world.memory, rows::epochOf(protocol::SLOTS, 7, 1, "2").installation()));
-  const Answer answer = world.set("key", "value");
-  CHECK(answer.status == Status::MOVED && answer.epoch == 7);
+  CHECK(henge::install(*world.memory, replica_sets::epochOf(protocol::SLOTS, 7, 1, "2").installation()));
+  const OperationResult result = world.set("key", "value");
+  CHECK(result.status == Status::MOVED && result.epoch == 7);
   CHECK(world.act(Opcode::GET, "key").status == Status::MOVED);
 }
 
 TEST("during an installation, MOVED names the epoch in which the slot has moved") {
   World world;
-  CHECK(henge::install(*world.memory, rows::epochOf(protocol::SLOTS, 7, 1, "2").installation()));
+  CHECK(henge::install(*world.memory, replica_sets::epochOf(protocol::SLOTS, 7, 1, "2").installation()));
   // The store's own epoch is raised after the last slot's.
   world.memory->view().header->epoch.store(6);
   CHECK(world.set("key", "value").epoch == 7);
@@ -389,7 +389,7 @@ TEST("collecting, digests and drops cover the same items") {
   };
   drop();
   CHECK(b.worker->wholeSlots().digest(slot).items == 500);
-  henge::install(*b.memory, rows::epochOf(protocol::SLOTS, 2, 1, "2").installation());
+  henge::install(*b.memory, replica_sets::epochOf(protocol::SLOTS, 2, 1, "2").installation());
   drop();
   CHECK(b.worker->wholeSlots().digest(slot).items == 0);
   CHECK(b.memory->stats().items == 0);

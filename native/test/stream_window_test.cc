@@ -30,7 +30,7 @@ struct Result {
 // One queue without a limit, which all senders and other writes share.
 struct Bottleneck {
   struct Frame {
-    uint64_t answeredAtNs;
+    uint64_t respondedAtNs;
     Sender* sender;  // nullptr: a write
     StreamWindow::Sent sent;
   };
@@ -68,7 +68,7 @@ struct Bottleneck {
     }
     StreamWindow& window = frame.sender->window;
     movedBytes += frame.sent.bytes;
-    if (frame.sent.bytes > 0) return window.answered(frame.sent, areWritesOnLink ? writesBytes : 0, nowNs);
+    if (frame.sent.bytes > 0) return window.noteResponse(frame.sent, areWritesOnLink ? writesBytes : 0, nowNs);
     window.probed(nowNs - frame.sent.atNs, nowNs);
     frame.sender->runEndsAtNs = nowNs + std::clamp(16 * window.baseNs(), 200 * MS, 4'000 * MS);
   }
@@ -93,7 +93,7 @@ struct Bottleneck {
     movedBytes = 0;
     for (const uint64_t untilNs = nowNs + ms * MS; nowNs < untilNs; nowNs += STEP_NS) {
       const bool isRunning = nowNs / MS % 100 >= stalledMs;
-      for (; isRunning && !frames.empty() && frames.front().answeredAtNs <= nowNs; frames.pop_front())
+      for (; isRunning && !frames.empty() && frames.front().respondedAtNs <= nowNs; frames.pop_front())
         hear(frames.front());
       for (; writesBytes < writesBytesMax; writesBytes += 10'000) put(nullptr, {10'000, 0, nowNs});
       for (Sender& sender : senders) step(sender);

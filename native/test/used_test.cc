@@ -34,7 +34,7 @@ class Popularity {
 
 struct Halves {
   Halves() : one(1, NODE_BYTES), two(2, NODE_BYTES), toTwo(one, one.worker(), two), toOne(two, two.worker(), one) {
-    rows::Epoch epoch = rows::epochOf(SLOTS, 1, 2, "1 2");
+    replica_sets::Epoch epoch = replica_sets::epochOf(SLOTS, 1, 2, "1 2");
     for (uint32_t slot = 1; slot < SLOTS; slot += 2) epoch.set(slot, "2 1");
     for (Node* node : {&one, &two}) CHECK(henge::install(*node->memory, epoch.installation()));
     catchUp(one, one.worker(), two);
@@ -72,8 +72,8 @@ TEST("a full replica does not evict the items that clients read only at the lead
   check::Random random(7);
   for (uint32_t i = 0; i < READS; i++) {
     if (i % 100 == 0) {
-      halves.one.worker().beginChunk();
-      halves.two.worker().beginChunk();
+      halves.one.worker().beginTimeSlice();
+      halves.two.worker().beginTimeSlice();
     }
     halves.readThrough("key:" + std::to_string(popularity.draw(random.next())));
   }

@@ -110,7 +110,7 @@ TEST("a walk meets each entry of its slots once and by rank, at every stage of t
     if (isGrowing) walksInGrowth++;
     const uint32_t mask = random.below(1 << 16);
     std::vector<uint32_t> wanted;
-    Index(view, segment, store.place()).eachEntry([&](const Bucket* bucket, uint32_t, uint32_t at) {
+    Index(view, segment, store.workerIndex()).eachEntry([&](const Bucket* bucket, uint32_t, uint32_t at) {
       const uint16_t slot = Record(view, bucket->offset[at]).place().slot;
       if ((mask >> (slot & lastSlot) & 1) != 0) wanted.push_back(bucket->offset[at]);
     });
@@ -133,8 +133,8 @@ TEST("a scan that finds its first segment locked does not end") {
   const std::unique_ptr<Worker> other = check::openWorker(*world.memory);
   world.set("key", "v");
   View& view = world.worker->view();
-  const uint32_t place = other->store().place();
-  view.segments[0].lock.store(lockWord(place, view.places[place].incarnation));
+  const uint32_t workerIndex = other->store().workerIndex();
+  view.segments[0].lock.store(lockWord(workerIndex, view.workers[workerIndex].incarnation));
   char keys[64];
   KeyList list{keys, sizeof keys, 10};
   const uint64_t cursor = world.worker->walks().scan(0, "", &list);

@@ -91,7 +91,7 @@ inline bool is(const Response& response, Status status, uint32_t id) {
 }
 
 // Splits an output into its answers, and fails if the last one is incomplete.
-inline std::vector<Response> responses(std::string_view output) {
+inline std::vector<Response> parseResponses(std::string_view output) {
   std::vector<Response> all;
   while (!output.empty()) {
     CHECK(output.size() >= 12);
@@ -109,10 +109,10 @@ inline std::vector<Response> responses(std::string_view output) {
 }
 
 // Checks that there is only one answer, with this status and id, and returns its value.
-inline std::string onlyOf(const std::vector<Response>& answers, Status status, uint32_t id) {
-  CHECK(answers.size() == 1);
-  CHECK(is(answers[0], status, id));
-  return answers[0].value;
+inline std::string onlyOf(const std::vector<Response>& responses, Status status, uint32_t id) {
+  CHECK(responses.size() == 1);
+  CHECK(is(responses[0], status, id));
+  return responses[0].value;
 }
 
 // One entry of test/vectors/NAME.json. Entries are flat, and all values are kept as text.
@@ -166,10 +166,11 @@ inline uint32_t number(const Vector& vector, const char* field) {
 
 constexpr uint32_t VALUE_BYTES_MAX = 64 * 1024;
 
-// A node with one worker. Its clocks stand still unless a test moves them. The first node of `row` leads all slots.
+// A node with one worker. Its clocks stand still unless a test moves them. The first node of `replicaSet` leads all
+// slots.
 class Node {
  public:
-  explicit Node(uint16_t number = 1, const std::string& row = "1") : number_(number) {
+  explicit Node(uint16_t number = 1, const std::string& replicaSet = "1") : number_(number) {
     henge::MemoryOptions options;
     options.bytes = 16 * 1024 * 1024;
     options.valueBytesMax = VALUE_BYTES_MAX;
@@ -177,7 +178,7 @@ class Node {
     options.nodeNumber = number;
     options.hashSeed = 7;
     options.manualClock = true;
-    memory_ = check::openMemory(options, row);
+    memory_ = check::openMemory(options, replicaSet);
     worker_ = check::openWorker(*memory_);
     const henge::View* view = &memory_->view();
     const auto clock = [view] { return henge::nowMs(*view) * 1'000'000; };
@@ -191,9 +192,9 @@ class Node {
   henge::Copies& copies() { return worker().copies(); }
   henge::Memory& memory() { return *memory_; }
   // Installs an epoch with this row, such as "1 2 3".
-  void install(uint32_t epoch, const std::string& row, bool isFounding = true) {
-    const auto rf = static_cast<uint32_t>(row.size() + 1) / 2;
-    const auto made = rows::epochOf(henge::protocol::SLOTS, epoch, rf, row, isFounding);
+  void install(uint32_t epoch, const std::string& replicaSet, bool isFounding = true) {
+    const auto rf = static_cast<uint32_t>(replicaSet.size() + 1) / 2;
+    const auto made = replica_sets::epochOf(henge::protocol::SLOTS, epoch, rf, replicaSet, isFounding);
     CHECK(worker_->copies().slots.install(made.installation()));
   }
   void pass(uint64_t ms) { memory_->setClock(henge::nowMs(memory_->view()) + ms); }
@@ -232,14 +233,14 @@ class Node {
 
   // Runs one execute(). The input is freed afterwards, so that AddressSanitizer detects views that are kept too long.
   std::string execute(int32_t connection, std::string_view input) {
-    const std::vector<char> chunk(input.begin(), input.end());
+    const std::vector<char> block(input.begin(), input.end());
     const henge::Outcome outcome =
-        session_->execute(connection, {chunk.data(), chunk.size()}, {output_.data(), output_.size()});
+        session_->execute(connection, {block.data(), block.size()}, {output_.data(), output_.size()});
     flags = outcome.flags;
     return std::string(output_.data(), outcome.bytes);
   }
   std::vector<Response> ask(int32_t connection, std::string_view input) {
-    return responses(execute(connection, input));
+    return parseResponses(execute(connection, input));
   }
   // Runs execute() until no output is held back.
   std::string executeAll(int32_t connection, std::string_view input) {

@@ -39,19 +39,19 @@ TEST("frames after a hello wait until it is answered, and are then answered in o
   CHECK(frames.size() == 1);
   CHECK(frames[0].connection == connection && frames[0].requestId == 1 && frames[0].key == "test");
   node.session().greet(connection, henge::protocol::Role::CLIENT);
-  const std::vector<Response> answers = node.ask(connection, {});
+  const std::vector<Response> responses = node.ask(connection, {});
   CHECK(node.flags == 0);
-  CHECK(answers.size() == 3);
-  CHECK(is(answers[0], Status::OK, 2) && is(answers[1], Status::OK, 3) && is(answers[2], Status::OK, 4));
-  CHECK(answers[1].value == "v");
+  CHECK(responses.size() == 3);
+  CHECK(is(responses[0], Status::OK, 2) && is(responses[1], Status::OK, 3) && is(responses[2], Status::OK, 4));
+  CHECK(responses[1].value == "v");
 }
 
 TEST("a connection that sends too much before its hello is answered is closed") {
   Node node;
   const int32_t connection = node.session().connect();
   node.execute(connection, hello());
-  const std::string chunk(64 * 1024, 'x');
-  for (int i = 0; i < 4; i++) node.execute(connection, chunk);
+  const std::string block(64 * 1024, 'x');
+  for (int i = 0; i < 4; i++) node.execute(connection, block);
   CHECK((node.flags & CLOSE) == 0);
   node.execute(connection, "x");
   CHECK((node.flags & CLOSE) != 0);
@@ -67,7 +67,7 @@ TEST("requests get the same answers however their bytes are split") {
   }
   Node whole;
   const std::string expected = whole.executeAll(whole.open(), input);
-  CHECK(responses(expected).size() == 120);
+  CHECK(parseResponses(expected).size() == 120);
   for (const size_t step : {1, 2, 3, 5, 16, 17, 100, 1000}) {
     Node node;
     const int32_t connection = node.open();
@@ -87,27 +87,27 @@ TEST("answers that do not fit are announced by MORE, and arrive completely and i
   for (uint32_t id = 1; id <= 50; id++) input += get(id, "k");
   const std::string first = node.execute(connection, input);
   CHECK(node.flags == MORE);
-  CHECK(first.size() > henge::Session::ANSWERS_BYTES);
-  const std::vector<Response> answers = responses(first + node.executeAll(connection, {}));
+  CHECK(first.size() > henge::Session::RESPONSES_BYTES);
+  const std::vector<Response> responses = parseResponses(first + node.executeAll(connection, {}));
   CHECK(node.flags == 0);
-  CHECK(answers.size() == 50);
-  for (uint32_t i = 0; i < 50; i++) CHECK(is(answers[i], Status::OK, i + 1) && answers[i].value.size() == 60'000);
+  CHECK(responses.size() == 50);
+  for (uint32_t i = 0; i < 50; i++) CHECK(is(responses[i], Status::OK, i + 1) && responses[i].value.size() == 60'000);
 }
 
 TEST("a connection that keeps sending while its answers are held back is closed with BUSY") {
   Node node;
   const int32_t connection = node.open();
   node.executeAll(connection, set(1, "k", std::string(60'000, 'v')));
-  std::string chunk;
-  for (uint32_t id = 1; chunk.size() < 64 * 1024; id++) chunk += get(id, "k");
+  std::string block;
+  for (uint32_t id = 1; block.size() < 64 * 1024; id++) block += get(id, "k");
   size_t bytesHeld = 0;
   std::string output;
   while ((node.flags & CLOSE) == 0 && bytesHeld < 2 * henge::Session::HELD_BYTES_MAX) {
-    output = node.execute(connection, chunk);
-    bytesHeld += chunk.size();
+    output = node.execute(connection, block);
+    bytesHeld += block.size();
   }
   CHECK((node.flags & CLOSE) != 0);
-  CHECK(is(responses(output).back(), Status::BUSY, 0));
+  CHECK(is(parseResponses(output).back(), Status::BUSY, 0));
 }
 
 TEST("a request that was held back beyond its deadline does not run") {
@@ -118,23 +118,23 @@ TEST("a request that was held back beyond its deadline does not run") {
   node.execute(connection, hello() + held);
   node.pass(100);
   node.session().greet(connection, henge::protocol::Role::CLIENT);
-  const std::vector<Response> answers = node.ask(connection, get(5, "late", 0, 50) + get(6, "patient", 0, 50));
-  CHECK(answers.size() == 5);
-  CHECK(is(answers[0], Status::EXPIRED, 2));
-  CHECK(is(answers[1], Status::OK, 3) && is(answers[2], Status::OK, 4));
-  CHECK(is(answers[3], Status::NOT_FOUND, 5) && is(answers[4], Status::OK, 6));
+  const std::vector<Response> responses = node.ask(connection, get(5, "late", 0, 50) + get(6, "patient", 0, 50));
+  CHECK(responses.size() == 5);
+  CHECK(is(responses[0], Status::EXPIRED, 2));
+  CHECK(is(responses[1], Status::OK, 3) && is(responses[2], Status::OK, 4));
+  CHECK(is(responses[3], Status::NOT_FOUND, 5) && is(responses[4], Status::OK, 6));
 }
 
 TEST("answers have an item's version and time to live only with WANT_META") {
   Node node;
   const int32_t connection = node.open();
-  const std::vector<Response> answers =
+  const std::vector<Response> responses =
       node.ask(connection, set(1, "k", "v", WANT_META, 60'000) + get(2, "k") + get(3, "k", WANT_META));
-  CHECK(answers.size() == 3);
-  CHECK(answers[0].extras.size() == henge::protocol::META_BYTES);
-  CHECK(answers[1].extras.empty() && answers[1].value == "v");
-  CHECK(answers[2].extras.size() == henge::protocol::META_BYTES && answers[2].value == "v");
-  CHECK(answers[2].extras.substr(0, 16) == answers[0].extras.substr(0, 16));
+  CHECK(responses.size() == 3);
+  CHECK(responses[0].extras.size() == henge::protocol::META_BYTES);
+  CHECK(responses[1].extras.empty() && responses[1].value == "v");
+  CHECK(responses[2].extras.size() == henge::protocol::META_BYTES && responses[2].value == "v");
+  CHECK(responses[2].extras.substr(0, 16) == responses[0].extras.substr(0, 16));
 }
 
 TEST("control frames beyond a connection's share are answered with BUSY") {
@@ -144,10 +144,10 @@ TEST("control frames beyond a connection's share are answered with BUSY") {
   constexpr uint32_t SHARE = henge::ControlQueue::FRAMES_OF_ONE_MAX;
   std::string input;
   for (uint32_t id = 1; id <= SHARE + 1; id++) input += encode({STATS, id});
-  const std::vector<Response> answers = node.ask(connection, input);
+  const std::vector<Response> responses = node.ask(connection, input);
   CHECK(node.flags == 0 && node.session().hasNews());
-  CHECK(answers.size() == 1);
-  CHECK(is(answers[0], Status::BUSY, SHARE + 1));
+  CHECK(responses.size() == 1);
+  CHECK(is(responses[0], Status::BUSY, SHARE + 1));
   CHECK(node.execute(other, encode({STATS, 1})).empty());
   // The other connection need not wait for all of them.
   CHECK(node.session().takeControl().size() == 2);
@@ -200,8 +200,8 @@ TEST("a clear that can delete nothing now answers why") {
   onlyOf(node.ask(client, clear), Status::NOT_READY, 2);
   node.memory().setFence(0);
   const std::string next = node.ask(client, clear).at(0).extras.substr(0, 16);
-  const std::vector<Response> answers = node.ask(client, encode({CLEAR, 3, next}));
-  CHECK(answers.size() == 1 && answers[0].extras.substr(16) == bytesOf(uint32_t{1}));
+  const std::vector<Response> responses = node.ask(client, encode({CLEAR, 3, next}));
+  CHECK(responses.size() == 1 && responses[0].extras.substr(16) == bytesOf(uint32_t{1}));
 }
 
 TEST("peers may use opcodes that clients may not") {

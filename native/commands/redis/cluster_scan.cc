@@ -21,7 +21,7 @@ ClusterScan::ClusterScan(const Call& call, Wanted wanted, uint64_t position)
 
 size_t ClusterScan::bytes() const {
   size_t bytes = result.size() + wanted_.pattern.size() + wanted_.type.size();
-  for (const std::string& answer : answers_) bytes += answer.size();
+  for (const std::string& response : responses_) bytes += response.size();
   return bytes;
 }
 
@@ -33,7 +33,7 @@ bool ClusterScan::givesUp(uint32_t stalls) {
 }
 
 void ClusterScan::next(std::vector<Task>* tasks) {
-  if (!answers_.empty()) stalls_ = join() ? 0 : stalls_ + 1;
+  if (!responses_.empty()) stalls_ = join() ? 0 : stalls_ + 1;
   if (stalls_ > 0 && givesUp(stalls_)) return;
   if (stalls_ == 0 && (steps_++ > 0 || isAtEnd()) && isDone()) return finish();
   const std::string numbers[] = {std::to_string(position_), std::to_string(wanted_.keysPerStep),
@@ -50,16 +50,16 @@ void ClusterScan::next(std::vector<Task>* tasks) {
     task.node = node;
     tasks->push_back(task);
   }
-  answers_.assign(tasks->size(), {});
+  responses_.assign(tasks->size(), {});
 }
 
 void ClusterScan::take(size_t index, bool hasRun, std::string_view results) {
-  if (hasRun) answers_[index] = results;
+  if (hasRun) responses_[index] = results;
 }
 
 std::vector<ClusterScan::Reply> ClusterScan::replies() const {
   std::vector<Reply> all;
-  for (std::string_view rest : answers_) {
+  for (std::string_view rest : responses_) {
     Part parts[4];
     const auto take = [&rest](Part& part) { return takePart(&rest, &part); };
     if (std::all_of(std::begin(parts), std::end(parts), take) && slotAt(position_) <= slotAt(nextOf(parts[1])))

@@ -55,7 +55,7 @@ class ClusterScan : public Job {
   Routes& routes_;
   const Wanted wanted_;
   const std::shared_ptr<const Rights> rights_;
-  std::vector<std::string> answers_;
+  std::vector<std::string> responses_;
   uint32_t stalls_ = 0;
 };
 

@@ -72,9 +72,9 @@ void DegradedRead::hear(Question question, std::optional<Copy> copy) {
   const ReadQuorum::Ranks rank = 1U << question.rank;
   key.awaited &= ~rank;
   if (copy && copy->epoch == quorum_.epoch()) {
-    key.answered |= rank;
+    key.responded |= rank;
     if (copy->isInSync) key.inSync |= rank;
-    window_.noteAnswer(copy->item.value.size());
+    window_.noteResponse(copy->item.value.size());
     if (ItemCopy& newest = key.item->second; isNewer(copy->item.seen, newest.seen)) {
       bytes_ = bytes_ - newest.value.size() + copy->item.value.size();
       newest = std::move(copy->item);
@@ -82,10 +82,10 @@ void DegradedRead::hear(Question question, std::optional<Copy> copy) {
   }
   if (bytes_ > RESULT_BYTES_MAX) {
     state_ = State::TOO_LARGE;
-  } else if (quorum_.isMet(key.answered, key.inSync)) {
+  } else if (quorum_.isMet(key.responded, key.inSync)) {
     key.awaited = 0;
     if (++fetched_ == keys_.size()) state_ = State::FETCHED;
-  } else if (!quorum_.isMet(key.answered | key.awaited, key.inSync | key.awaited)) {
+  } else if (!quorum_.isMet(key.responded | key.awaited, key.inSync | key.awaited)) {
     state_ = State::TOO_FEW_COPIES;
   }
 }

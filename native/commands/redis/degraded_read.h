@@ -51,7 +51,7 @@ class DegradedRead {
   struct Key {
     FetchedItems::value_type* item = nullptr;
     ReadQuorum::Ranks awaited = 0;
-    ReadQuorum::Ranks answered = 0;
+    ReadQuorum::Ranks responded = 0;
     ReadQuorum::Ranks inSync = 0;
   };
 

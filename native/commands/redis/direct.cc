@@ -66,13 +66,13 @@ bool asOperation(const Words& words, Operation* operation) {
   return delta != INT64_MIN && asIncrement(isDown ? -delta : delta, operation);
 }
 
-std::optional<Part> resultOf(const Operation& operation, const Answer& answer, std::string_view value, const View& view,
-                             Digits* digits) {
-  if (answer.status == Status::NOT_FOUND) return Part();
-  if (answer.status != Status::OK) return std::nullopt;
+std::optional<Part> resultOf(const Operation& operation, const OperationResult& executed, std::string_view value,
+                             const View& view, Digits* digits) {
+  if (executed.status == Status::NOT_FOUND) return Part();
+  if (executed.status != Status::OK) return std::nullopt;
   if (operation.opcode == Opcode::SET) return Part{Part::Kind::STATUS, 0, "OK"};
-  if (operation.opcode == Opcode::INCREMENT) return Part{Part::Kind::INTEGER, answer.number, {}};
-  const Visible visible = visibleOf(answer.encoding, value, freshnessClockMs(view, answer.encoding), digits);
+  if (operation.opcode == Opcode::INCREMENT) return Part{Part::Kind::INTEGER, executed.number, {}};
+  const Visible visible = visibleOf(executed.encoding, value, freshnessClockMs(view, executed.encoding), digits);
   if (visible.type == Type::STRING) return Part{Part::Kind::BYTES, 0, visible.bytes};
   return visible.type == Type::NONE ? Part() : Part{Part::Kind::ERROR, 0, Error::WRONG_TYPE};
 }

@@ -16,7 +16,7 @@ namespace henge::redis {
 // Fills in all of the operation but its key. HOT: once for each command.
 bool asOperation(const Words& words, Operation* operation);
 // `value` is that of a GET. None: the command must take the ordinary way.
-std::optional<Part> resultOf(const Operation& operation, const Answer& answer, std::string_view value, const View& view,
-                             Digits* digits);
+std::optional<Part> resultOf(const Operation& operation, const OperationResult& executed, std::string_view value,
+                             const View& view, Digits* digits);
 
 }  // namespace henge::redis

@@ -203,7 +203,7 @@ void Group::assembleItem(const Member& member) {
   at_.copied = takeResult(&pieces_[member.firstPiece + member.order[at_.item++]].results);
   if (at_.copied.empty()) {
     result.resize(at_.itemsAt);
-    Results(&result).error(Error::BAD_ANSWER);
+    Results(&result).error(Error::BAD_RESPONSE);
   }
   if (at_.item < member.order.size() && !at_.copied.empty()) return;
   at_.item = 0;

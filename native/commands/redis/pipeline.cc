@@ -229,8 +229,8 @@ bool Pipeline::dispatch(Carrier& carrier, uint64_t first, std::vector<OpenBatch>
   const Task& task = head.task;
   const uint16_t node = task.node != 0 ? task.node : routes_.leaderOf(task.slot);
   if (head.lostAt != 0) return sendRepeat(carrier, first, node, nowMs);
-  const bool awaitsTakeOver = head.wasNotReady && mayDegrade(head) && routes_.isFailingOver(task.slot);
-  if (awaitsTakeOver || (task.node == 0 && routes_.hasFailed(node))) return divert(carrier, first, node, nowMs);
+  const bool awaitsFailover = head.wasNotReady && mayDegrade(head) && routes_.isFailingOver(task.slot);
+  if (awaitsFailover || (task.node == 0 && routes_.hasFailed(node))) return divert(carrier, first, node, nowMs);
   const bool mayShare = task.node == 0 && head.deadlineMs == 0 && task.commands.size() < SHARED_BYTES_MAX;
   const bool mayBeJoined = mayShare && &head != &errands_.back();
   bool hasEnded = false;
@@ -352,7 +352,7 @@ uint64_t Pipeline::hearSlot(uint64_t first, Status* status, std::string_view* ou
     if (next == 0) break;
   }
   // A node that cannot be reached may have handed the slot over, and cannot say so.
-  if (*status != Status::OK && head.task.node == 0 && head.sentTo != 0) routes_.turn(head.task.slot, head.sentTo);
+  if (*status != Status::OK && head.task.node == 0 && head.sentTo != 0) routes_.reroute(head.task.slot, head.sentTo);
   if (*status == Status::MOVED) errandAt(first).source = Errand::Source::LEADER;
   const size_t bytesBefore = outcomes->size();
   const bool hasProgress = bytesBefore > 0 && !isPassing(static_cast<Status>(outcomes->front()));
@@ -361,7 +361,7 @@ uint64_t Pipeline::hearSlot(uint64_t first, Status* status, std::string_view* ou
     Errand& errand = errandAt(number);
     errand.state = Errand::State::WAITING;
     // The way to a slow leader, and its work on earlier tasks, are no time without a leader.
-    if (*status == Status::OK && (!std::exchange(errand.wasAnswered, true) || hasProgress))
+    if (*status == Status::OK && (!std::exchange(errand.hadResponse, true) || hasProgress))
       errand.deadlineMs = nowMs + routes_.failoverMs();
     if (*status == Status::OK && !outcomes->empty()) {
       const auto its = static_cast<Status>(outcomes->front());
@@ -377,12 +377,12 @@ uint64_t Pipeline::hearSlot(uint64_t first, Status* status, std::string_view* ou
     else if (*status != Status::OK) repeat(errand, nowMs);
     number = errand.nextInBatch;
   }
-  if (bytesBefore > 0) window_.noteAnswer(bytesBefore - outcomes->size());
+  if (bytesBefore > 0) window_.noteResponse(bytesBefore - outcomes->size());
   return next;
 }
 
 void Pipeline::takeOutcome(Errand& errand, Status status, std::string results, uint64_t nowMs) {
-  if (status == Status::MOVED && errand.task.node == 0) routes_.turn(errand.task.slot, errand.sentTo);
+  if (status == Status::MOVED && errand.task.node == 0) routes_.reroute(errand.task.slot, errand.sentTo);
   if (status == Status::MOVED && errand.isDegraded) errand.source = Errand::Source::LEADER;
   errand.wasNotReady = status == Status::NOT_READY;
   if (isPassing(status)) return repeat(errand, nowMs);
@@ -394,7 +394,7 @@ void Pipeline::takeOutcome(Errand& errand, Status status, std::string results, u
   if (status == Status::EXISTS) Results(&result).nilArray();
   else if (status == Status::NOT_ENOUGH_REPLICAS) Results(&result).error(UNCONFIRMED);
   else if (firstOf(results).kind == Part::Kind::ERROR) Results(&result).add(firstOf(results));
-  else Results(&result).error(Error::BAD_ANSWER);
+  else Results(&result).error(Error::BAD_RESPONSE);
   end(errand, false, std::move(result));
 }
 
@@ -426,8 +426,8 @@ void Pipeline::repeat(Errand& errand, uint64_t nowMs) {
   if (errand.task.isOptional || isAway) return end(errand, false, {});
   const bool mayTryCopies = !errand.isDegraded && routes_.hasFailed(errand.sentTo) && mayDegrade(errand);
   if (nowMs >= errand.deadlineMs && !mayTryCopies) return giveUp(errand);
-  const bool awaitsTakeOver = node == 0 && errand.wasNotReady && routes_.isFailingOver(errand.task.slot);
-  if (awaitsTakeOver || routes_.hasFailed(errand.sentTo)) strand(errand);
+  const bool awaitsFailover = node == 0 && errand.wasNotReady && routes_.isFailingOver(errand.task.slot);
+  if (awaitsFailover || routes_.hasFailed(errand.sentTo)) strand(errand);
   errand.dueMs = nowMs + std::min(uint64_t{1} << errand.refusals, PAUSE_MS_MAX);
   if (uint64_t{1} << errand.refusals < PAUSE_MS_MAX) errand.refusals++;
 }
@@ -451,7 +451,7 @@ void Pipeline::end(Errand& errand, bool hasRun, std::string results) {
   std::string_view rest = results;
   results.resize(redis::takeResult(&rest).size());
   place.result = std::move(results);
-  if (place.result.empty()) place.result = errorOf(Error::BAD_ANSWER);
+  if (place.result.empty()) place.result = errorOf(Error::BAD_RESPONSE);
   noteResult(place);
 }
 

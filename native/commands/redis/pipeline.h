@@ -146,7 +146,7 @@ class Pipeline {
     Source source = Source::UNKNOWN;
     bool isDegraded = false;   // its last try
     bool wasNotReady = false;  // the leader's answer to its last try
-    bool wasAnswered = false;  // a batch that had it
+    bool hadResponse = false;  // a batch that had it
     bool wasRecalled = false;
     bool isStranded = false;  // it has met a failed leader
     Trust trust = Trust::ALWAYS;

@@ -93,14 +93,14 @@ bool Pipeline::sendRepeat(Carrier& carrier, uint64_t first, uint16_t leader, uin
 void Pipeline::hearRepeat(uint64_t first, Status status, std::string_view outcome, uint64_t nowMs) {
   underWay_--;
   const Errand& head = errandAt(first);
-  const bool isAnswered = status == Status::OK;
+  const bool hasResponse = status == Status::OK;
   std::string_view results;
-  if (isAnswered) {
+  if (hasResponse) {
     status = static_cast<Status>(outcome.front());
     outcome.remove_prefix(1);
     if (!takeWord(&outcome, &results)) status = Status::IN_DOUBT;
   }
-  if (!isAnswered || status == Status::MOVED) routes_.turn(head.task.slot, head.sentTo);
+  if (!hasResponse || status == Status::MOVED) routes_.reroute(head.task.slot, head.sentTo);
   // A node that still leads may yet run the lost try, after later writes. So the client cannot be told that it is over.
   const bool isOver = head.sentTo != head.lostAt;
   const bool isComplete = status == Status::OK && isRepeatComplete(results);
@@ -114,7 +114,7 @@ void Pipeline::hearRepeat(uint64_t first, Status status, std::string_view outcom
     if (status == Status::IN_DOUBT) errand.lostAt = errand.sentTo;
     const Task& task = errand.task;
     std::string own = isComplete ? takeRepeatedResults(task.commands, errand.trust, &results) : std::string();
-    if (!isAnswered || isPassing(status) || (shedsReads && task.isWrite)) {
+    if (!hasResponse || isPassing(status) || (shedsReads && task.isWrite)) {
       repeat(errand, nowMs);
     } else if (isComplete && (isOver || !task.isWrite)) {
       if (task.isWrite) counts_.repeated++;

@@ -70,7 +70,7 @@ void noteRefusal(Worker& worker, std::string_view command, std::string_view erro
                  std::string_view address) {
   const std::optional<Refusal> refusal = classifyError(command, error);
   if (!refusal) return;
-  RefusalTable& table = worker.store().side().notebook(worker.store().place()).refusals;
+  RefusalTable& table = worker.store().side().notebook(worker.store().workerIndex()).refusals;
   const uint64_t atMs = nowMs(worker.view());
   Subject subject{static_cast<uint8_t>(refusal->reason), refusal->command};
   Row* total = findRow(table.totals, NAMED_ROWS, subject);
@@ -100,9 +100,9 @@ std::vector<RefusalCount> refusalCounts(const View& view, bool isByClient) {
   const uint64_t atMs = nowMs(view);
   std::vector<RefusalCount> sums;
   std::map<std::tuple<std::string_view, std::string, std::string, std::string>, size_t> indexes;
-  for (uint32_t place = 0; place < PLACES_MAX; place++) {
-    if (!view.side->isUsed(place)) continue;
-    const RefusalTable& table = view.side->notebook(place).refusals;
+  for (uint32_t workerIndex = 0; workerIndex < WORKER_INDEXES_MAX; workerIndex++) {
+    if (!view.side->isUsed(workerIndex)) continue;
+    const RefusalTable& table = view.side->notebook(workerIndex).refusals;
     // Reading all of an unused table would take its pages from the system.
     if (table.totals[0].count.load() == 0) continue;
     for (const Row& row : isByClient ? table.recent : table.totals) {

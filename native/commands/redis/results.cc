@@ -48,7 +48,7 @@ bool takePart(std::string_view* from, Part* part) {
 
 Part firstOf(std::string_view result) {
   Part part;
-  return takePart(&result, &part) ? part : Part{Kind::ERROR, 0, Error::BAD_ANSWER};
+  return takePart(&result, &part) ? part : Part{Kind::ERROR, 0, Error::BAD_RESPONSE};
 }
 
 std::string_view takeResult(std::string_view* from) {

@@ -39,7 +39,7 @@ constexpr std::string_view MANY_KEYS = "ERR at most 1024 keys can be changed ato
 constexpr std::string_view COPIES_AWAY =
     "ERR The command needs the key's value, and the nodes that have it are away; it was not applied";
 constexpr std::string_view NO_LEADER = "ERR No node could run the command in time; it was not applied";
-constexpr std::string_view BAD_ANSWER = "ERR another node gave an answer that this node cannot read";
+constexpr std::string_view BAD_RESPONSE = "ERR another node gave an answer that this node cannot read";
 std::string arity(std::string_view command);
 }  // namespace Error
 

@@ -90,7 +90,7 @@ bool TaskRunner::goOn(LongTask& task) {
     task.outcomes.assign(OUTCOME_HEAD_BYTES, 0);
     task.attempt.emplace(worker_, task.slot, budget_, task.commands);
     task.attempt->keys.fetched = task.fetched.get();
-    if (task.tries >= LongTask::PAUSING_TRIES) budget_.lengthenTurn();
+    if (task.tries >= LongTask::PAUSING_TRIES) budget_.lengthenQuantum();
   }
   Attempt& attempt = *task.attempt;
   const bool hadRun = attempt.rest.empty() && !attempt.keys.isPaused();
@@ -237,7 +237,7 @@ std::optional<Status> TaskRunner::runTransaction(uint16_t slot, std::string_view
 std::optional<Status> TaskRunner::runDirectly(Operation* operation) {
   if (value_ == nullptr) value_.reset(new char[worker_.view().valueBytesMax]);
   asker_.timed = traitsOf(operation->opcode).timed;
-  Answer met;
+  OperationResult met;
   if (!executor_.run(operation, asker_, value_.get(), &met)) writes_++;
   budget_.spendBytes(operation->key.size() + operation->value.size());
   if ((met.hints & protocol::Hint::LACKING) != 0) return refuse(Error::COPIES_AWAY);
@@ -323,11 +323,11 @@ Status TaskRunner::refuse(std::string_view error) {
   return Status::REFUSED;
 }
 
-void TaskRunner::answer(const Asker& asker, const Operation&, const Answer& answer, std::string_view) {
+void TaskRunner::respond(const Asker& asker, const Operation&, const OperationResult& result, std::string_view) {
   const auto found = waiting_.find(asker.ticket);
   Waiting& waiting = found->second;
-  if (answer.status == Status::NOT_ENOUGH_REPLICAS || answer.status == Status::NOT_READY)
-    waiting.outcomes[asker.requestId] = static_cast<char>(answer.status);
+  if (result.status == Status::NOT_ENOUGH_REPLICAS || result.status == Status::NOT_READY)
+    waiting.outcomes[asker.requestId] = static_cast<char>(result.status);
   if (--waiting.writes > 0) return;
   waitingBytes_ -= waiting.outcomes.size();
   done_(waiting.origin, &waiting.outcomes);

@@ -80,7 +80,8 @@ class TaskRunner final : private Askers {
   bool isCrowded() const;
   protocol::Status commitChanges(std::vector<Change>* changes);
   protocol::Status refuse(std::string_view error);
-  void answer(const Asker& asker, const Operation& operation, const Answer& answer, std::string_view value) override;
+  void respond(const Asker& asker, const Operation& operation, const OperationResult& result,
+               std::string_view value) override;
 
   Executor& executor_;
   Worker& worker_;

@@ -40,7 +40,7 @@ class Transaction {
   static constexpr uint64_t STEPS_MAX = 50'000'000;
 
   Transaction(Worker& worker, uint16_t slot, Budget& budget)
-      : worker_(worker), budget_(budget), slot_(slot), nowMs_(worker.store().chunkMs()) {}
+      : worker_(worker), budget_(budget), slot_(slot), nowMs_(worker.store().cachedNowMs()) {}
 
   // The time of its beginning.
   uint64_t nowMs() const { return nowMs_; }

@@ -36,50 +36,52 @@ size_t encodeValue(char* out, const Head& head, std::string_view value) {
   return finish(out, head, 0, at + value.size());
 }
 
-char* storeMeta(char* at, const Answer& answer) { return store(storeVersion(at, answer.version), answer.ttlMs); }
+char* storeMeta(char* at, const OperationResult& result) {
+  return store(storeVersion(at, result.version), result.ttlMs);
+}
 
 // Whether the answer has metadata (version and ttl). It describes the item that was read or written. For a missing key
 // it has the last known version, so that a client that compares copies does not take an older value for the newest. For
 // a caller with a fill lease, that version is its token.
-bool hasMeta(const Operation& operation, const Answer& answer) {
-  if (answer.status == Status::NOT_FOUND && wantsLease(operation)) return answer.ttlMs != 0;
+bool hasMeta(const Operation& operation, const OperationResult& result) {
+  if (result.status == Status::NOT_FOUND && wantsLease(operation)) return result.ttlMs != 0;
   if ((operation.flags & Flag::WANT_META) == 0) return false;
-  if (answer.status == Status::NOT_FOUND)
-    return operation.opcode == Opcode::GET && (isCompared(operation) || !answer.version.isZero());
-  return answer.status == Status::OK || answer.status == Status::EXISTS || answer.status == Status::VERSION_MISMATCH;
+  if (result.status == Status::NOT_FOUND)
+    return operation.opcode == Opcode::GET && (isCompared(operation) || !result.version.isZero());
+  return result.status == Status::OK || result.status == Status::EXISTS || result.status == Status::VERSION_MISMATCH;
 }
 
 }  // namespace
 
 char* valuePlace(char* out, const Operation& operation) {
   const bool wantsMeta = (operation.flags & Flag::WANT_META) != 0;
-  const size_t epochBytes = isCompared(operation) ? sizeof(Answer::epoch) : 0;
+  const size_t epochBytes = isCompared(operation) ? sizeof(OperationResult::epoch) : 0;
   return out + protocol::RESPONSE_HEADER_BYTES + (wantsMeta ? protocol::META_BYTES : 0) + epochBytes;
 }
 
-size_t encodeAnswer(char* out, uint32_t id, const Operation& operation, const Answer& answer) {
-  Head head{id, answer.status, answer.hints};
+size_t encodeResponse(char* out, uint32_t id, const Operation& operation, const OperationResult& result) {
+  Head head{id, result.status, result.hints};
   char* const extras = out + protocol::RESPONSE_HEADER_BYTES;
   char* value = extras;
-  if (hasMeta(operation, answer)) value = storeMeta(extras, answer);
-  const bool hasEpoch = answer.status == Status::MOVED || (value != extras && isCompared(operation));
-  if (hasEpoch) value = store(value, answer.epoch);
+  if (hasMeta(operation, result)) value = storeMeta(extras, result);
+  const bool hasEpoch = result.status == Status::MOVED || (value != extras && isCompared(operation));
+  if (hasEpoch) value = store(value, result.epoch);
   char* end = value;
-  if ((answer.hints & protocol::Hint::DESCRIBED) != 0) {
-    head.encoding = answer.encoding;
-    end = value + answer.valueBytes;
-  } else if (answer.status == Status::OK) {
+  if ((result.hints & protocol::Hint::DESCRIBED) != 0) {
+    head.encoding = result.encoding;
+    end = value + result.valueBytes;
+  } else if (result.status == Status::OK) {
     switch (traitsOf(operation.opcode).result) {
       case Result::ITEM:
-        head.encoding = answer.encoding;
-        if ((operation.flags & Flag::NO_VALUE) == 0) end = value + answer.valueBytes;
+        head.encoding = result.encoding;
+        if ((operation.flags & Flag::NO_VALUE) == 0) end = value + result.valueBytes;
         break;
       case Result::NUMBER:
-        head.encoding = answer.encoding;
-        end = store(value, answer.number);
+        head.encoding = result.encoding;
+        end = store(value, result.number);
         break;
       case Result::LENGTH:
-        end = store(value, static_cast<uint32_t>(answer.number));
+        end = store(value, static_cast<uint32_t>(result.number));
         break;
       case Result::NONE:
         break;
@@ -88,15 +90,15 @@ size_t encodeAnswer(char* out, uint32_t id, const Operation& operation, const An
   return finish(out, head, static_cast<size_t>(value - extras), end);
 }
 
-void appendAnswer(std::string* to, uint32_t id, const Operation& operation, const Answer& answer,
-                  std::string_view value) {
+void appendResponse(std::string* to, uint32_t id, const Operation& operation, const OperationResult& result,
+                    std::string_view value) {
   const size_t at = to->size();
   to->resize(at + protocol::RESPONSE_HEADER_BYTES + protocol::Limit::EXTRAS_BYTES_MAX + value.size());
   char* const out = to->data() + at;
-  if (operation.opcode == protocol::Opcode::CLEAR && answer.status == Status::OK)
-    return to->resize(at + encodeClear(out, id, markedStep(answer.number)));
+  if (operation.opcode == protocol::Opcode::CLEAR && result.status == Status::OK)
+    return to->resize(at + encodeClear(out, id, markedStep(result.number)));
   value.copy(valuePlace(out, operation), value.size());
-  to->resize(at + encodeAnswer(out, id, operation, answer));
+  to->resize(at + encodeResponse(out, id, operation, result));
 }
 
 size_t encodeStatus(char* out, uint32_t id, Status status) {

@@ -1,7 +1,7 @@
 // Encodes answers of the binary protocol. Pure functions, which write into a buffer that has enough room.
 //
 // A GET's value is copied only once, by the store, into the answer's frame: valuePlace() says where, before the answer
-// is known, and encodeAnswer() writes the rest around it.
+// is known, and encodeResponse() writes the rest around it.
 #pragma once
 
 #include <cstddef>
@@ -24,12 +24,12 @@ constexpr size_t SCAN_OVERHEAD_BYTES = protocol::RESPONSE_HEADER_BYTES + CURSOR_
 char* valuePlace(char* out, const Operation& operation);
 
 // HOT: each of these writes one whole answer at `out` and returns its length. No allocation; copies no value.
-size_t encodeAnswer(char* out, uint32_t id, const Operation& operation, const Answer& answer);
+size_t encodeResponse(char* out, uint32_t id, const Operation& operation, const OperationResult& result);
 size_t encodeStatus(char* out, uint32_t id, protocol::Status status);
 
 // Appends an answer whose value is not in its place yet.
-void appendAnswer(std::string* to, uint32_t id, const Operation& operation, const Answer& answer,
-                  std::string_view value);
+void appendResponse(std::string* to, uint32_t id, const Operation& operation, const OperationResult& result,
+                    std::string_view value);
 
 // An answer with a sentence that tells a person what was wrong.
 size_t encodeSentence(char* out, uint32_t id, protocol::Status status, std::string_view sentence);

@@ -34,7 +34,7 @@ void appendHeartbeat(std::string* to, uint32_t id, const Heartbeat& beat) {
                 {parts.incarnation, sizeof parts.incarnation}, {});
 }
 
-void appendHeartbeatAnswer(std::string* to, uint32_t id, const Heartbeat& beat) {
+void appendHeartbeatResponse(std::string* to, uint32_t id, const Heartbeat& beat) {
   const Encoded parts(beat);
   char header[protocol::RESPONSE_HEADER_BYTES];
   const size_t bytes = sizeof header + sizeof parts.extras + sizeof parts.incarnation + beat.withheld.size();
@@ -66,7 +66,7 @@ std::optional<Heartbeat> parseHeartbeat(std::string_view extras, std::string_vie
   return beat;
 }
 
-std::optional<Heartbeat> parseHeartbeatAnswer(const Reply& reply) {
+std::optional<Heartbeat> parseHeartbeatResponse(const Reply& reply) {
   std::optional<Heartbeat> beat = parseHeartbeat(reply.extras, reply.value.substr(0, Heartbeat::INCARNATION_BYTES));
   if (beat) beat->withheld = reply.value.substr(Heartbeat::INCARNATION_BYTES);
   return beat;

@@ -28,9 +28,9 @@ struct Heartbeat {
 };
 
 void appendHeartbeat(std::string* to, uint32_t id, const Heartbeat& beat);
-void appendHeartbeatAnswer(std::string* to, uint32_t id, const Heartbeat& beat);
+void appendHeartbeatResponse(std::string* to, uint32_t id, const Heartbeat& beat);
 // No result: it is malformed.
 std::optional<Heartbeat> parseHeartbeat(std::string_view extras, std::string_view key);
-std::optional<Heartbeat> parseHeartbeatAnswer(const Reply& reply);
+std::optional<Heartbeat> parseHeartbeatResponse(const Reply& reply);
 
 }  // namespace henge

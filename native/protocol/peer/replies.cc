@@ -23,19 +23,20 @@ bool parseReply(std::string_view bytes, size_t frameBytesMax, Reply* reply) {
   return true;
 }
 
-Answer parseCompared(std::string_view frame, std::string_view* value) {
+OperationResult parseCompared(std::string_view frame, std::string_view* value) {
   constexpr size_t ENCODING_AT = 6;
   Reply reply;
-  if (!parseReply(frame, frame.size(), &reply) || reply.extras.size() < protocol::META_BYTES + sizeof(Answer::epoch))
-    return answerOf(protocol::Status::NOT_READY);
-  Answer answer = answerOf(static_cast<protocol::Status>(reply.status));
-  answer.hints = reply.hints;
-  answer.encoding = load<uint8_t>(frame.data() + ENCODING_AT);
-  answer.version = loadVersion(reply.extras.data());
-  answer.ttlMs = load<uint64_t>(reply.extras.data() + protocol::VERSION_BYTES);
-  answer.epoch = load<uint32_t>(reply.extras.data() + protocol::META_BYTES);
+  if (!parseReply(frame, frame.size(), &reply) ||
+      reply.extras.size() < protocol::META_BYTES + sizeof(OperationResult::epoch))
+    return resultWith(protocol::Status::NOT_READY);
+  OperationResult result = resultWith(static_cast<protocol::Status>(reply.status));
+  result.hints = reply.hints;
+  result.encoding = load<uint8_t>(frame.data() + ENCODING_AT);
+  result.version = loadVersion(reply.extras.data());
+  result.ttlMs = load<uint64_t>(reply.extras.data() + protocol::VERSION_BYTES);
+  result.epoch = load<uint32_t>(reply.extras.data() + protocol::META_BYTES);
   *value = reply.value;
-  return answer;
+  return result;
 }
 
 }  // namespace henge

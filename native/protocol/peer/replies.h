@@ -11,6 +11,6 @@ namespace henge {
 bool parseReply(std::string_view bytes, size_t frameBytesMax, Reply* reply);
 
 // The answer to a compared GET. Its status is NOT_READY unless the frame has an item or a miss.
-Answer parseCompared(std::string_view frame, std::string_view* value);
+OperationResult parseCompared(std::string_view frame, std::string_view* value);
 
 }  // namespace henge

@@ -27,7 +27,7 @@ void appendRelayed(std::string* to, std::string_view frame, uint32_t id, uint8_t
   store(store(store(to->data() + at + FLAGS_AT, flags), deadlineMs), id);
 }
 
-void appendRelayedAnswer(std::string* to, std::string_view frame, uint32_t id) {
+void appendRelayedResponse(std::string* to, std::string_view frame, uint32_t id) {
   const size_t at = to->size();
   to->append(frame);
   store(to->data() + at, static_cast<uint32_t>(frame.size() - LENGTH_BYTES));

@@ -20,7 +20,7 @@ void appendOutcomes(std::string* to, uint32_t id, std::string* outcomes);
 // Appends a client's request under another id, with its checked flags and with what is left of its deadline.
 void appendRelayed(std::string* to, std::string_view frame, uint32_t id, uint8_t flags, uint16_t deadlineMs);
 // Appends the answer to such a request under the client's id.
-void appendRelayedAnswer(std::string* to, std::string_view frame, uint32_t id);
+void appendRelayedResponse(std::string* to, std::string_view frame, uint32_t id);
 std::string farewellFrame();
 
 }  // namespace henge

@@ -16,8 +16,8 @@ constexpr size_t RECEIPT_BYTES = 128;
 // Tells this worker from all others, also from an earlier one at its place.
 uint64_t originOf(Worker& worker, uint64_t nowNs) {
   constexpr uint64_t ODD = 0x9e3779b97f4a7c15;
-  return (worker.view().seed.first ^ nowNs * ODD) + uint64_t{worker.view().nodeNumber} * PLACES_MAX +
-         worker.store().place();
+  return (worker.view().seed.first ^ nowNs * ODD) + uint64_t{worker.view().nodeNumber} * WORKER_INDEXES_MAX +
+         worker.store().workerIndex();
 }
 
 bool isValidTopic(const FeedFrame& frame) {
@@ -44,9 +44,9 @@ Channels::Channels(ConnectionTable& connections, Outboxes& outboxes, Worker& wor
 Channels::Admission Channels::admit(Connection& client) {
   look();
   Admission admitted = admission();
-  const bool isFull = client.publishing.messages >= UNANSWERED_MAX || client.publishing.bytes >= Window::BYTES_MAX;
+  const bool isFull = client.publishing.messages >= OUTSTANDING_MAX || client.publishing.bytes >= Window::BYTES_MAX;
   // Clients with nothing under way have as much room again, so that a frozen sink does not stop all channels.
-  const size_t bytesMax = UNANSWERED_BYTES_MAX * (client.publishing.messages == 0 ? 2 : 1);
+  const size_t bytesMax = OUTSTANDING_BYTES_MAX * (client.publishing.messages == 0 ? 2 : 1);
   if (admitted == Admission::YES && (isFull || receiptBytes_ >= bytesMax)) admitted = Admission::WAIT;
   if (admitted == Admission::WAIT) blocked_.insert(client.number);
   return admitted;
@@ -63,7 +63,7 @@ Channels::Admission Channels::admission() {
   if (!sources_.isInMajority()) {
     if (debt_ == Debt::UNTIL_CUT_OFF) debt_ = Debt::NONE;
     if (cutOffSinceMs_ == 0) cutOffSinceMs_ = feeds_.nowMs + 1;
-    return feeds_.nowMs < cutOffSinceMs_ + Sources::PATIENCE_MS ? Admission::WAIT : Admission::CUT_OFF;
+    return feeds_.nowMs < cutOffSinceMs_ + Sources::SYNC_TIMEOUT_MS ? Admission::WAIT : Admission::CUT_OFF;
   }
   // The others may have given this node up meanwhile, so it meets them again.
   if (std::exchange(cutOffSinceMs_, 0) != 0) {
@@ -72,7 +72,7 @@ Channels::Admission Channels::admission() {
     hasMet_ = false;
   }
   hasMet_ = hasMet_ || sources_.synced(Reach::ALL, SyncLevel::MEETING) >= meeting_ ||
-            feeds_.nowMs >= meetingSinceMs_ + Sources::PATIENCE_MS;
+            feeds_.nowMs >= meetingSinceMs_ + Sources::SYNC_TIMEOUT_MS;
   return hasMet_ ? Admission::YES : Admission::WAIT;
 }
 
@@ -80,7 +80,7 @@ Channels::Admission Channels::admission() {
 void Channels::announce(bool isPublisher) {
   if (isPublisher) {
     announced_ = {&topics_.findOrAdd(TopicKind::PUBLISHER, publisherName(sources_.ownNode(), sources_.ownAddress())),
-                  &topics_.findOrAdd(TopicKind::PUBLISHER, publisherName(sources_.ownPlace(), {}))};
+                  &topics_.findOrAdd(TopicKind::PUBLISHER, publisherName(sources_.ownSourceId(), {}))};
   }
   for (Topic* topic : announced_) {
     topic->isOwn = isPublisher;
@@ -142,7 +142,7 @@ std::optional<uint64_t> Channels::route(From from, const Requester& requester, c
   client.publishing.messages++;
   client.publishing.bytes += bytes;
   receiptBytes_ += bytes * copies;
-  unanswered_++;
+  outstanding_++;
   return std::nullopt;
 }
 
@@ -161,13 +161,13 @@ void Channels::acknowledge(uint64_t id, uint64_t count) {
     client->publishing.messages--;
     client->publishing.bytes -= receipt.bytes;
   }
-  answerClient(requester, {receipt.count, false});
+  respondToClient(requester, {receipt.count, false});
 }
 
-void Channels::answerClient(const Requester& requester, const ChannelResult& result) {
-  unanswered_--;
+void Channels::respondToClient(const Requester& requester, const ChannelResult& result) {
+  outstanding_--;
   if (Connection* client = connections_.find(requester.connection))
-    requester.audience->answer(*client, requester.ticket, result);
+    requester.audience->respond(*client, requester.ticket, result);
 }
 
 bool Channels::subscribe(Connection& client, Audience& audience, TopicKind kind, std::string_view name) {
@@ -201,14 +201,14 @@ void Channels::unsubscribeAll(Connection& client) {
 
 // Tells the sources if this worker has begun or ceased to want a topic, and forgets a topic that nobody wants.
 void Channels::review(Topic& topic) {
-  const bool isOwnPlace = topic.isOwn && publisherOf(topic.name) >= SIBLING;
+  const bool isThisWorker = topic.isOwn && publisherOf(topic.name) >= SIBLING;
   const bool hasNodes = std::any_of(topic.sinks.begin(), topic.sinks.end(), [](Sink* one) { return !one->isSibling; });
   const auto tell = [&](bool toSiblings, bool* isTold, bool isWanted) {
     if (std::exchange(*isTold, isWanted) == isWanted) return;
     sources_.tell(toSiblings, {isWanted ? Type::ADD : Type::REMOVE, static_cast<uint8_t>(topic.kind), 0, topic.name});
   };
-  tell(false, &topic.isToldNodes, !topic.subscriptions.empty() || (topic.isOwn && !isOwnPlace));
-  tell(true, &topic.isToldSiblings, !topic.subscriptions.empty() || hasNodes || isOwnPlace);
+  tell(false, &topic.isToldNodes, !topic.subscriptions.empty() || (topic.isOwn && !isThisWorker));
+  tell(true, &topic.isToldSiblings, !topic.subscriptions.empty() || hasNodes || isThisWorker);
   if (topic.kind == TopicKind::PUBLISHER) sources_.notePublishers();
   if (topic.subscriptions.empty() && topic.sinks.empty() && !topic.isOwn) topics_.remove(topic);
 }
@@ -218,7 +218,7 @@ void Channels::sync(Connection& client, Audience& audience, uint64_t ticket) {
   sources_.widen(Reach::ALL);
   const uint64_t version = sources_.sync(Reach::ALL, SyncLevel::TOPICS);
   syncs_.push_back({{client.number, &audience, ticket}, Reach::ALL, SyncLevel::TOPICS, version, feeds_.nowMs});
-  unanswered_++;
+  outstanding_++;
   hasNews_ = true;
 }
 
@@ -228,25 +228,25 @@ void Channels::endSyncs() {
   const uint64_t siblingsMet = sources_.synced(Reach::SIBLINGS, SyncLevel::MEETING);
   const bool hasMetPublishers = sources_.hasMetPublishers();
   const auto isDone = [&](const Sync& sync) {
-    if (feeds_.nowMs >= sync.sinceMs + Sources::PATIENCE_MS) return true;
+    if (feeds_.nowMs >= sync.sinceMs + Sources::SYNC_TIMEOUT_MS) return true;
     if (sync.reach == Reach::ALL) return sync.version <= all;
     if (sync.level == SyncLevel::TOPICS) return sync.reach == Reach::NONE || sync.version <= siblings;
     return hasMetPublishers && (sync.reach == Reach::NONE || sync.version <= siblingsMet);
   };
   for (const Sync& sync : std::exchange(syncs_, {})) {
-    if (isDone(sync)) answer(sync);
+    if (isDone(sync)) respond(sync);
     else syncs_.push_back(sync);
   }
 }
 
-void Channels::answer(const Sync& sync) {
+void Channels::respond(const Sync& sync) {
   const Requester& requester = sync.requester;
   const bool isInDoubt = sync.level == SyncLevel::TOPICS && sources_.relyOn(sync.reach, sync.version);
   if (requester.audience != nullptr) {
     subscribers_.confirm(requester.connection, sync.version);
     // A client that moves to another node closes at this answer, and would miss a gap that comes later.
     const Subscriber* subscriber = subscribers_.find(requester.connection);
-    return answerClient(requester, {0, isInDoubt || (subscriber != nullptr && subscriber->isOverflowing)});
+    return respondToClient(requester, {0, isInDoubt || (subscriber != nullptr && subscriber->isOverflowing)});
   }
   Sink* sink = sinks_.find(requester.connection);
   if (sink == nullptr) return;

@@ -27,14 +27,14 @@ namespace henge {
 class Channels final : private Sources::Listener {
  public:
   // A client's messages that may wait for sinks. Window::BYTES_MAX bounds their bytes.
-  static constexpr size_t UNANSWERED_MAX = 1'024;
+  static constexpr size_t OUTSTANDING_MAX = 1'024;
   // Bytes of all such messages of one worker, counted for each sink.
-  static constexpr size_t UNANSWERED_BYTES_MAX = 32 * 1024 * 1024;
+  static constexpr size_t OUTSTANDING_BYTES_MAX = 32 * 1024 * 1024;
 
   enum class Admission : uint8_t {
     YES,
     WAIT,     // the connection is resumed when it should ask again
-    CUT_OFF,  // this node reaches too few others, and has for Sources::PATIENCE_MS
+    CUT_OFF,  // this node reaches too few others, and has for Sources::SYNC_TIMEOUT_MS
   };
 
   // `budget` is that of whichever turn is running.
@@ -45,7 +45,7 @@ class Channels final : private Sources::Listener {
   // Must be YES directly before each publish(), count() and look at topics(): only then this worker knows all
   // subscriptions of the cluster.
   Admission admit(Connection& client);
-  // These two return the number of subscriptions, or nothing if Audience::answer() gives it later, with this ticket.
+  // These two return the number of subscriptions, or nothing if Audience::respond() gives it later, with this ticket.
   // Answers may come in any order. Subscribers get one worker's messages in the order of the calls.
   std::optional<uint64_t> publish(Connection& client, Audience& audience, uint64_t ticket, Message message);
   std::optional<uint64_t> count(Connection& client, Audience& audience, uint64_t ticket, TopicKind kind,
@@ -58,8 +58,8 @@ class Channels final : private Sources::Listener {
   // The client gets no further message for it.
   void unsubscribe(Connection& client, TopicKind kind, std::string_view name);
   void unsubscribeAll(Connection& client);
-  // Calls Audience::answer() when the cluster knows of the client's earlier subscribe() and unsubscribe(), or after
-  // Sources::PATIENCE_MS; never before it returns, and in the order of the calls. New subscriptions get their first
+  // Calls Audience::respond() when the cluster knows of the client's earlier subscribe() and unsubscribe(), or after
+  // Sources::SYNC_TIMEOUT_MS; never before it returns, and in the order of the calls. New subscriptions get their first
   // message after the answer. Messages that were published before the call come before the answer.
   void sync(Connection& client, Audience& audience, uint64_t ticket);
   // nullptr: the client has no subscription.
@@ -88,7 +88,7 @@ class Channels final : private Sources::Listener {
   // Sinks that wait for this worker's last messages.
   size_t sinks() const { return sinks_.count(); }
   // Requests of clients that wait for other workers.
-  size_t unanswered() const { return unanswered_; }
+  size_t outstanding() const { return outstanding_; }
   uint64_t published() const { return published_; }
 
  private:
@@ -130,8 +130,8 @@ class Channels final : private Sources::Listener {
   void forgetSink(int32_t connection);
   void review(Topic& topic);
   void endSyncs();
-  void answer(const Sync& sync);
-  void answerClient(const Requester& requester, const ChannelResult& result);
+  void respond(const Sync& sync);
+  void respondToClient(const Requester& requester, const ChannelResult& result);
   uint64_t publishedFor(const Sink& sink) const;
   void announce(bool isPublisher);
   Admission admission();
@@ -157,7 +157,7 @@ class Channels final : private Sources::Listener {
   std::vector<Topic*> matched_;
   std::vector<Topic*> announced_;  // that name this worker as a publisher
   size_t receiptBytes_ = 0;
-  size_t unanswered_ = 0;
+  size_t outstanding_ = 0;
   uint64_t lookedAtMs_ = 0;
   uint64_t lastReceipt_ = 0;
   uint64_t published_ = 0;

@@ -11,11 +11,11 @@ namespace {
 using Type = FeedFrame::Type;
 
 constexpr uint64_t REDIAL_FIRST_MS = 50;
-// A publisher that has just started waits for this worker's dial, so this is well below Sources::PATIENCE_MS.
+// A publisher that has just started waits for this worker's dial, so this is well below Sources::SYNC_TIMEOUT_MS.
 constexpr uint64_t REDIAL_MS_MAX = 500;
-// A worker that has joined or returned publishes without this one only after Sources::PATIENCE_MS. So a source that was
-// expected for less than this has lost nothing. The other half is for topologies, which arrive at different times.
-constexpr uint64_t HARMLESS_MS = Sources::PATIENCE_MS / 2;
+// A worker that has joined or returned publishes without this one only after Sources::SYNC_TIMEOUT_MS. So a source that
+// was expected for less than this has lost nothing. The other half is for topologies, which arrive at different times.
+constexpr uint64_t HARMLESS_MS = Sources::SYNC_TIMEOUT_MS / 2;
 // How long a publisher is expected that another node has named.
 constexpr uint64_t NAMED_MS = HARMLESS_MS / 2;
 constexpr uint8_t FAILURES_MAX = 8;
@@ -32,7 +32,7 @@ std::string publisherName(uint32_t source, std::string_view address) {
 
 uint32_t publisherOf(std::string_view name) {
   const uint32_t id = name.size() < sizeof(uint32_t) ? 0 : load<uint32_t>(name.data());
-  return id < SIBLING + PLACES_MAX ? id : 0;
+  return id < SIBLING + WORKER_INDEXES_MAX ? id : 0;
 }
 
 void Sources::list(std::string_view members, std::string address, bool isAbsent) {
@@ -51,7 +51,7 @@ void Sources::widen(Reach reach) {
 
 // nullptr: this worker needs no feed from there.
 Sources::Source* Sources::expect(uint32_t id, std::string_view address) {
-  if (id == 0 || id == ownNode() || id == ownPlace() || !isWithin(reach_, id)) return nullptr;
+  if (id == 0 || id == ownNode() || id == ownSourceId() || !isWithin(reach_, id)) return nullptr;
   const auto [found, isNew] = sources_.try_emplace(id);
   Source& source = found->second;
   source.address = address;
@@ -90,10 +90,10 @@ void Sources::survey() {
     if (publisherOf(name) == 0) continue;
     if (Source* source = expect(publisherOf(name), name.substr(sizeof(uint32_t)))) source->isListed = true;
   }
-  for (uint32_t i = 0; i < PLACES_MAX; i++) {
-    const Place& place = worker_.view().places[i];
-    const bool isLive = place.state.load() == static_cast<uint32_t>(PlaceState::LIVE);
-    if (!isLive || place.connections.load() == NOT_SERVING) continue;
+  for (uint32_t i = 0; i < WORKER_INDEXES_MAX; i++) {
+    const WorkerInfo& worker = worker_.view().workers[i];
+    const bool isLive = worker.state.load() == static_cast<uint32_t>(WorkerState::LIVE);
+    if (!isLive || worker.connections.load() == NOT_SERVING) continue;
     if (Source* source = expect(SIBLING + i, {})) source->isListed = true;
   }
   for (auto one = sources_.begin(); one != sources_.end();) {
@@ -144,7 +144,7 @@ void Sources::lose(Entry& entry) {
   Source& source = entry.second;
   feeds_.close(source.connection);
   byConnection_.erase(std::exchange(source.connection, -1));
-  source.asked = source.answered = {};
+  source.asked = source.confirmed = {};
   backOff(source);
   isStale_ = true;
   if (!std::exchange(source.isSynced, false)) return;
@@ -186,7 +186,7 @@ void Sources::hear(int32_t connection, const FeedFrame& frame) {
 void Sources::takeSynced(Entry& entry, const FeedFrame& frame) {
   Source& source = entry.second;
   if (frame.detail > MEETING) return;
-  source.answered[frame.detail] = std::max(source.answered[frame.detail], frame.id);
+  source.confirmed[frame.detail] = std::max(source.confirmed[frame.detail], frame.id);
   if (frame.detail != TOPICS) return;
   if (!frame.value.empty()) {
     readPrefixes(frame.value, &named_);
@@ -219,14 +219,14 @@ uint64_t Sources::sync(Reach reach, SyncLevel level) {
 }
 
 bool Sources::isWorthWaitingFor(const Source& source) const {
-  return source.mayPublish() && (source.isSynced || feeds_.nowMs < source.unsyncedSinceMs + PATIENCE_MS);
+  return source.mayPublish() && (source.isSynced || feeds_.nowMs < source.unsyncedSinceMs + SYNC_TIMEOUT_MS);
 }
 
 uint64_t Sources::synced(Reach reach, SyncLevel level) const {
   uint64_t version = UINT64_MAX;
   for (const auto& [id, source] : sources_) {
     if (isWithin(reach, id) && isWorthWaitingFor(source))
-      version = std::min(version, source.answered[static_cast<size_t>(level)]);
+      version = std::min(version, source.confirmed[static_cast<size_t>(level)]);
   }
   return version;
 }
@@ -242,7 +242,7 @@ bool Sources::relyOn(Reach reach, uint64_t version) {
   for (auto& [id, source] : sources_) {
     if (!isWithin(reach, id) || !source.mayPublish()) continue;
     isInDoubt = isInDoubt || source.hasOwnDoubt;
-    if (source.answered[TOPICS] >= version) continue;
+    if (source.confirmed[TOPICS] >= version) continue;
     if (source.doubtedVersion == 0 && source.isSynced) source.gapDueMs = feeds_.nowMs + DOUBT_MS;
     source.doubtedVersion = std::max(source.doubtedVersion, version);
     isInDoubt = true;

@@ -49,7 +49,7 @@ uint32_t publisherOf(std::string_view name);
 class Sources {
  public:
   // How long a subscription, or a worker's first message, waits for a source.
-  static constexpr uint64_t PATIENCE_MS = 2'000;
+  static constexpr uint64_t SYNC_TIMEOUT_MS = 2'000;
   static constexpr uint64_t DOUBT_MS = 10'000;
 
   class Listener {
@@ -108,7 +108,7 @@ class Sources {
   bool haveSiblingsLeft() const;
   size_t nodes() const { return members_.size() + 1; }
   uint32_t ownNode() const { return worker_.view().nodeNumber; }
-  uint32_t ownPlace() const { return SIBLING + worker_.store().place(); }
+  uint32_t ownSourceId() const { return SIBLING + worker_.store().workerIndex(); }
   const std::string& ownAddress() const { return address_; }
 
   // Dials, and sends the syncs that are due. True: the expected sources have changed.
@@ -132,7 +132,7 @@ class Sources {
     uint64_t dialAtMs = 0;
     uint64_t unsyncedSinceMs = 0;
     std::array<uint64_t, 2> asked = {};  // by SyncLevel
-    std::array<uint64_t, 2> answered = {};
+    std::array<uint64_t, 2> confirmed = {};
     uint64_t doubtedVersion = 0;  // it is in doubt until it has answered this version; 0: it is not
     uint64_t gapDueMs = 0;        // while it is in doubt, or has no feed
 

@@ -50,7 +50,7 @@ class Audience {
   virtual void reportGap(Connection& client) = 0;
   // The client reads too slowly, and loses messages from now on. reportGap() follows when it has caught up.
   virtual void reportOverflow(Connection& client) = 0;
-  virtual void answer(Connection& client, uint64_t ticket, const ChannelResult& result) = 0;
+  virtual void respond(Connection& client, uint64_t ticket, const ChannelResult& result) = 0;
 
  protected:
   ~Audience() = default;

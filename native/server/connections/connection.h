@@ -63,8 +63,8 @@ struct Forwarding {
   size_t bytes = 0;
   Window window;
   // These two are for Redis clients too.
-  size_t queuedBytes = 0;           // that wait in the forwarder's lanes
-  size_t answerBytes = 256 * 1024;  // expected of its next answer; a new client may ask for anything
+  size_t queuedBytes = 0;             // that wait in the forwarder's lanes
+  size_t responseBytes = 256 * 1024;  // expected of its next answer; a new client may ask for anything
 
   bool hasRoom() const { return requests < window.requestsMax() && bytes < Window::BYTES_MAX; }
 };
@@ -121,14 +121,14 @@ struct Connection {
   std::string name;
   std::optional<std::string> address;
   uint16_t controlFrames = 0;  // frames that wait for JavaScript
-  uint64_t controlTurn = 0;    // the last takeControl() that took a frame of this connection
+  uint64_t controlRound = 0;   // the last takeControl() that took a frame of this connection
   bool isOwed = false;         // it is in the queue of Outboxes
   uint64_t requests = 0;       // run since the last takeBusiest()
   // Received bytes: an incomplete frame, or frames that are held back. An idle connection keeps enough memory for cut
   // frames of ordinary traffic, and little for 10,000 connections.
   GrowingBuffer backlog{4096};
   // Whole frames to be sent besides the answers of the connection's own chunks: requests on a link, and answers that
-  // waited for other nodes. Link::UNANSWERED_BYTES_MAX and the limits of PendingTable bound them. A link fills this
+  // waited for other nodes. Link::OUTSTANDING_BYTES_MAX and the limits of PendingTable bound them. A link fills this
   // once or twice a chunk; a client only while its writes wait for copies.
   GrowingBuffer outbox{256 * 1024};
   // The first `heldBytes` of the backlog are frames that wait since `heldSinceMs`. Their deadlines count from then.
@@ -185,7 +185,7 @@ struct Connection {
   bool isPaused() const { return input == Input::PAUSED; }
   bool isWaiting() const { return isHeld || epochAwaited != 0; }
   // Whether requests that it has sent are still to be run or answered.
-  bool isOwedAnswers() const {
+  bool isOwedResponses() const {
     const bool isForwarded = forwarding.isOn && (forwarding.requests > 0 || !outbox.isEmpty());
     return isDue || isHeld || isPaused() || isForwarded || (redis != nullptr && !redis->isIdle());
   }

@@ -23,17 +23,17 @@ void ControlQueue::forget(const Connection& connection) {
 }
 
 std::vector<ControlFrame> ControlQueue::take() {
-  turn_++;
+  round_++;
   std::vector<ControlFrame> taken;
   std::vector<ControlFrame> left;
   for (ControlFrame& frame : frames_) {
     Connection& connection = *connections_.find(frame.connection);
     const bool isClients = connection.state == Connection::State::OPEN && connection.node == 0;
-    if (isClients && connection.controlTurn == turn_) {
+    if (isClients && connection.controlRound == round_) {
       left.push_back(std::move(frame));
       continue;
     }
-    connection.controlTurn = turn_;
+    connection.controlRound = round_;
     connection.controlFrames--;
     taken.push_back(std::move(frame));
   }

@@ -45,7 +45,7 @@ class ControlQueue {
  private:
   ConnectionTable& connections_;
   std::vector<ControlFrame> frames_;
-  uint64_t turn_ = 0;
+  uint64_t round_ = 0;
 };
 
 }  // namespace henge

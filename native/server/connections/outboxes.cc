@@ -92,9 +92,10 @@ size_t Outboxes::sendMarks(int32_t connection, uint32_t id, const MarksFrame& fr
   });
 }
 
-void Outboxes::answer(const Asker& asker, const Operation& operation, const Answer& answer, std::string_view value) {
-  if (onAnswer) onAnswer(asker, operation, answer.status);
-  if (std::string* outbox = of(asker.connection)) appendAnswer(outbox, asker.requestId, operation, answer, value);
+void Outboxes::respond(const Asker& asker, const Operation& operation, const OperationResult& result,
+                       std::string_view value) {
+  if (onResponse) onResponse(asker, operation, result.status);
+  if (std::string* outbox = of(asker.connection)) appendResponse(outbox, asker.requestId, operation, result, value);
 }
 
 }  // namespace henge

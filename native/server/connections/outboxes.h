@@ -26,10 +26,11 @@ class Outboxes final : public LinkOutlet, public Askers {
   size_t sendUses(int32_t connection, uint32_t id, std::string_view uses) override;
   size_t sendRound(int32_t connection, uint32_t id, const ClearRound& round) override;
   size_t sendMarks(int32_t connection, uint32_t id, const MarksFrame& frame) override;
-  void answer(const Asker& asker, const Operation& operation, const Answer& answer, std::string_view value) override;
+  void respond(const Asker& asker, const Operation& operation, const OperationResult& result,
+               std::string_view value) override;
 
   // Is told of each answer that had to wait.
-  std::function<void(const Asker&, const Operation&, protocol::Status)> onAnswer;
+  std::function<void(const Asker&, const Operation&, protocol::Status)> onResponse;
 
  private:
   size_t keptBytesOf(Connection& client);

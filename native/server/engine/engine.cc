@@ -18,7 +18,7 @@ constexpr size_t WAITING_BYTES_PAUSE = 64 * 1024;
 // A Redis client that has taken no byte for this long is taken to be writing a whole pipeline before it reads.
 constexpr uint32_t STUCK_TICKS = ticks(200);
 // How often one connection runs in a row, as long as its socket takes all answers, before others get their turn.
-constexpr int TURNS_MAX = 16;
+constexpr int SLICES_MAX = 16;
 // The most rounds for which a subscriber's messages wait for further ones.
 constexpr uint64_t GATHERING_ROUNDS = 8;
 // Rounds after which a slow connection of another node goes before slow clients. It carries heartbeats and the requests
@@ -107,7 +107,7 @@ void Engine::finished(int32_t number) {
   // The pipeline must learn when its client closed.
   if (!connection->isFinished() && connection->redis && !connection->redis->pipeline.isEmpty()) runLater(*connection);
   connection->advance(Remote::FINISHED);
-  if (connection->isOwedAnswers()) return watch(*connection);
+  if (connection->isOwedResponses()) return watch(*connection);
   // Requests that wait for answers on this link must fail at once.
   if (connection->isLink() || connection->unsent.isEmpty()) return drop(number);
   end(*connection, tick_ + BLOCKED_TICKS_MAX);
@@ -119,7 +119,7 @@ void Engine::lost(int32_t number) {
   Connection* connection = connections_.find(number);
   if (connection == nullptr) return;
   const bool mayPublish = connection->redis != nullptr && connection->redis->client.hasPublished;
-  if (!mayPublish || connection->isEnding() || !connection->isOwedAnswers()) return forget(*connection);
+  if (!mayPublish || connection->isEnding() || !connection->isOwedResponses()) return forget(*connection);
   connection->advance(Remote::LOST);
   connection->isHeld = false;
   counts_.unsentBytes -= std::exchange(connection->unsent, {}).bytes();
@@ -144,7 +144,7 @@ void Engine::drop(int32_t number) {
   Connection* connection = connections_.find(number);
   if (connection == nullptr) return;
   // After a partition, TCP would deliver writes that have long been repeated elsewhere.
-  if (session_.forwarder().awaitsAnswersOn(number)) outlet_->discardOnClose(number);
+  if (session_.forwarder().awaitsResponsesOn(number)) outlet_->discardOnClose(number);
   outlet_->close(number);
   forget(*connection);
 }
@@ -164,13 +164,13 @@ void Engine::receive(int32_t number, std::string_view bytes) {
   // One round may bring requests for large values from thousands of clients. Only settle() can make room for them.
   const bool hasRoom = !isOverBudget() || connection->isOfNode() || connection->isStranger();
   const bool mustQueue = connection->isDue || (connection->redis != nullptr && wasRedisRoundFull_);
-  if (!mustQueue && hasRoom && hasTurn(*connection)) return run(*connection, bytes);
+  if (!mustQueue && hasRoom && mayRunNow(*connection)) return run(*connection, bytes);
   session_.hold(number, bytes);
   runLater(*connection);
   watch(*connection);
 }
 
-bool Engine::hasTurn(const Connection& connection) {
+bool Engine::mayRunNow(const Connection& connection) {
   if (!connection.isSlow) return connection.redis == nullptr || redisRoundNs_ < REDIS_ROUND_NS_MAX;
   if (connection.isOfNode() && round_ > connection.slowInRound + NODE_ROUNDS_MAX) return true;
   if (!hasRunSlow_ && (slowOfRound_ < 0 || slowOfRound_ == connection.number)) return true;
@@ -187,7 +187,7 @@ void Engine::run(Connection& connection, std::string_view bytes) {
     connection.isSlow = false;
   }
   uint64_t workNs = 0;
-  for (int turn = 0; turn < TURNS_MAX && !connection.isSlow; turn++) {
+  for (int slice = 0; slice < SLICES_MAX && !connection.isSlow; slice++) {
     const bool wasPaused = connection.isPaused();
     const Outcome outcome = session_.execute(connection.number, bytes, {output_.get(), session_.outputBytesMin()});
     bytes = {};
@@ -196,7 +196,7 @@ void Engine::run(Connection& connection, std::string_view bytes) {
     connections_.count(connection);
     workNs += session_.budget().spentNs();
     if (countsForRound) redisRoundNs_ += session_.budget().spentNs();
-    connection.isSlow = session_.sent() > Chunk::SLICE_NS || workNs >= Budget::LOW_NS;
+    connection.isSlow = session_.sent() > TimeSlice::SLICE_NS || workNs >= Budget::LOW_NS;
     if (wasPaused || connection.isPaused()) watch(connection);
     if (outcome.flags == 0) return;
     if ((outcome.flags & OutputFlag::CLOSE) != 0) {
@@ -249,7 +249,7 @@ void Engine::writable(int32_t number) {
     connection->isHeld = false;
     runLater(*connection);
   }
-  if (unsent.isEmpty() && connection->isFinished() && !connection->isOwedAnswers()) return drop(number);
+  if (unsent.isEmpty() && connection->isFinished() && !connection->isOwedResponses()) return drop(number);
   if (unsent.isEmpty() && connection->isEnding()) outlet_->finish(number);
   watch(*connection);
 }
@@ -377,7 +377,7 @@ bool Engine::settle() {
   sendOwed();
   session_.endPauses();
   tellWatchers();
-  const bool isStreaming = streams_.takeTurn();
+  const bool isStreaming = streams_.runRound();
   hasRunSlow_ = false;
   wasRedisRoundFull_ = std::exchange(redisRoundNs_, 0) >= REDIS_ROUND_NS_MAX;
   slowOfRound_ = std::exchange(slowOfNextRound_, -1);
@@ -389,12 +389,12 @@ bool Engine::settle() {
 void Engine::runDue(Connection& connection) {
   connection.isDue = false;
   if (connection.redis != nullptr && connection.redis->hasOverflowed) return drop(connection.number);
-  if (!hasTurn(connection)) return runLater(connection);
+  if (!mayRunNow(connection)) return runLater(connection);
   const bool isRedis = connection.redis != nullptr;
   const bool isServed = connection.takesBytes() || (isRedis && connection.isDismissed());
   if (isServed && !connection.isWaiting()) run(connection, {});
   else if (!connection.takesBytes() && connection.isPaused()) connection.input = Input::READY;
-  const bool isDone = !connection.isOwedAnswers() || (connection.subscribedBytes > 0 && connection.isHeld);
+  const bool isDone = !connection.isOwedResponses() || (connection.subscribedBytes > 0 && connection.isHeld);
   if (isRedis && connection.isDismissed() && isDone) end(connection, leaveTickOf(connection));
   if (connection.isFinished()) finished(connection.number);
   else watch(connection);

@@ -3,7 +3,7 @@
 //
 //   a connection's bytes ─▶ receive() ─▶ Session ─▶ Outlet::write()
 //                                            └─▶ News for JavaScript: control frames, connections that ended, epochs
-//   JavaScript's calls   ─▶ greet(), answer(), publish() ... ─▶ settle() ─▶ Outlet::write()
+//   JavaScript's calls   ─▶ greet(), respond(), publish() ... ─▶ settle() ─▶ Outlet::write()
 //
 // Its driver (loop.h, or the simulator) works in rounds. It hands in all bytes that have arrived, and then calls
 // settle(), which sends the frames that requests of one connection, or JavaScript, caused for others. Only receive(),
@@ -101,7 +101,7 @@ class Engine final : public Inlet {
   // No request has come since the last tick, and nobody waits for an answer.
   bool isAtRest() const {
     const bool hasServed = worker_.counters().requests != requestsAtTick_;
-    return !hasServed && session_.waiting() == 0 && counts_.unsentBytes == 0 && !session_.forwarder().awaitsAnswers();
+    return !hasServed && session_.waiting() == 0 && counts_.unsentBytes == 0 && !session_.forwarder().awaitsResponses();
   }
   // Ends a round. True: there is more to do, so the driver must not wait.
   bool settle();
@@ -120,13 +120,13 @@ class Engine final : public Inlet {
   // Adds a connection that this node opened. -1: there is no place for it.
   int32_t dialled();
   bool linkUp(int32_t connection, uint16_t node, uint32_t features);
-  // Accepts a connection's HELLO with `answer`; frames that came after the HELLO run then. False: there are as many
+  // Accepts a connection's HELLO with `response`; frames that came after the HELLO run then. False: there are as many
   // clients as allowed.
-  bool greet(int32_t connection, uint8_t role, uint16_t node, std::string answer,
+  bool greet(int32_t connection, uint8_t role, uint16_t node, std::string response,
              std::shared_ptr<const Rights> rights = nullptr);
   // Answers a Redis client's LOGIN. An empty `refusal`: the password is right.
   void login(int32_t connection, std::string_view refusal, std::shared_ptr<const Rights> rights);
-  void answer(int32_t connection, std::string frame);
+  void respond(int32_t connection, std::string frame);
   void subscribe(int32_t connection, bool isToldOfSlots);
   // Sends a frame to all subscribers.
   void publish(std::string frame);
@@ -153,7 +153,7 @@ class Engine final : public Inlet {
 
   int32_t open();
   bool isOverBudget() const;
-  bool hasTurn(const Connection& connection);
+  bool mayRunNow(const Connection& connection);
   bool admit(Connection& connection);
   void leaveChannels();
   void admitRedis(Connection& connection);

@@ -46,7 +46,7 @@ bool Engine::greet(int32_t number, uint8_t role, uint16_t node, std::string fram
   session_.greet(number, role, node, std::move(rights));
   connection->endsAtTick = NEVER;
   if (connection->gate.isForwarder) counts_.forwarders++;
-  answer(number, std::move(frame));
+  respond(number, std::move(frame));
   runLater(*connection);
   return true;
 }
@@ -66,7 +66,7 @@ void Engine::login(int32_t number, std::string_view refusal, std::shared_ptr<con
   if (connection->redis->client.login) session_.redis().endLogin(*connection, refusal, std::move(rights));
 }
 
-void Engine::answer(int32_t number, std::string frame) {
+void Engine::respond(int32_t number, std::string frame) {
   said_.push_back({number, std::make_shared<const std::string>(std::move(frame))});
 }
 
@@ -106,7 +106,7 @@ void Engine::dismissClients() {
 // the feeds from ending gracefully.
 void Engine::leaveChannels() {
   if (session_.channels().isLeaving()) return;
-  const auto mayPublish = [](const Connection& one) { return one.redis != nullptr && one.isOwedAnswers(); };
+  const auto mayPublish = [](const Connection& one) { return one.redis != nullptr && one.isOwedResponses(); };
   const bool isOverdue = tick_ >= dismissedAtTick_ + LAST_WORDS_TICKS;
   if (isOverdue || std::none_of(connections_.begin(), connections_.end(), mayPublish)) session_.channels().leave();
 }
@@ -116,7 +116,7 @@ void Engine::sayFarewell(std::string frame) {
   for (Connection& connection : connections_) {
     if (connection.isRefusing()) connection.advance(Service::DISMISSED);
     if (!connection.isDismissed() || connection.redis != nullptr) continue;
-    if (connection.gate.isForwarder && piece != nullptr) answer(connection.number, farewellFrame());
+    if (connection.gate.isForwarder && piece != nullptr) respond(connection.number, farewellFrame());
     else if (connection.notices != Notices::NONE && piece != nullptr) said_.push_back({connection.number, piece});
     finish(connection.number);
   }

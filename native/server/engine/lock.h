@@ -37,9 +37,9 @@ class EngineLock {
 };
 
 // Holds the lock for the I/O thread, and counts how long that thread had to wait for it.
-class Turn {
+class EngineGuard {
  public:
-  Turn(Engine& engine, EngineLock& lock) : hold_(lock, std::try_to_lock) {
+  EngineGuard(Engine& engine, EngineLock& lock) : hold_(lock, std::try_to_lock) {
     if (hold_.owns_lock()) return;
     const uint64_t beganNs = monotonicNs();
     hold_.lock();

@@ -15,8 +15,8 @@ namespace {
 
 // The bytes of a request, and of its answer if that is like the client's recent ones.
 size_t bytesOf(const Awaited& awaited, const Connection& client) {
-  const bool hasSmallAnswer = awaited.isWrite && !awaited.isBatch;
-  return awaited.bytes + (hasSmallAnswer ? 0 : client.forwarding.answerBytes);
+  const bool hasSmallResponse = awaited.isWrite && !awaited.isBatch;
+  return awaited.bytes + (hasSmallResponse ? 0 : client.forwarding.responseBytes);
 }
 
 // Small requests have some room left when large ones have none.
@@ -121,7 +121,7 @@ void Forwarder::sendQueued(Way& way, uint64_t nowMs) {
     }
     way.lanes.charge(std::max(cost, COST_MIN));
     // A client with a pipeline may have turned to large values, like those before it.
-    send(way, awaited, request.bytes, std::max(cost, way.lanes.has(awaited.client) ? way.answerBytes : 0), nowMs);
+    send(way, awaited, request.bytes, std::max(cost, way.lanes.has(awaited.client) ? way.responseBytes : 0), nowMs);
   }
   if (!way.lanes.isEmpty()) sendProbe(way, nowMs);
 }
@@ -167,9 +167,10 @@ bool Forwarder::hear(int32_t connection, const Reply& reply, std::string_view fr
   // Requests begin in order. Earlier ones without an answer wait for replicas, or are long tasks, and delay nobody.
   for (; !way->ahead.empty() && static_cast<int32_t>(reply.id - way->ahead.front().id) >= 0; way->ahead.pop_front())
     way->aheadBytes -= way->ahead.front().cost;
-  way->answerBytes = std::max(frame.size(), way->answerBytes - way->answerBytes / 16);
+  way->responseBytes = std::max(frame.size(), way->responseBytes - way->responseBytes / 16);
   Connection* client = connections_.find(awaited.client);
-  if (client != nullptr) client->forwarding.answerBytes = std::max(frame.size(), client->forwarding.answerBytes / 2);
+  if (client != nullptr)
+    client->forwarding.responseBytes = std::max(frame.size(), client->forwarding.responseBytes / 2);
   if (reply.id == way->watchId) {
     confirmWatches(*way, reply, nowMs);
   } else if (awaited.isFetch) {
@@ -177,13 +178,13 @@ bool Forwarder::hear(int32_t connection, const Reply& reply, std::string_view fr
   } else if (awaited.isBatch) {
     redis_.tasksEnded(awaited.client, awaited.ticket, status, reply.value);
   } else if (status == Status::MOVED && client != nullptr && client->forwarding.target == 0) {
-    routes_.turn(awaited.slot, way->node);
+    routes_.reroute(awaited.slot, way->node);
     fail(awaited, Status::NOT_READY);
-  } else if (frame.size() > answerBytesMax_ && !awaited.isReport) {
+  } else if (frame.size() > responseBytesMax_ && !awaited.isReport) {
     fail(awaited, Status::TOO_LARGE);  // the other node has a higher --max-value than this client was told
   } else if (std::string* outbox = end(awaited, frame.size())) {
     if (awaited.hidesValue) frame.remove_suffix(reply.value.size());
-    appendRelayedAnswer(outbox, frame, static_cast<uint32_t>(awaited.ticket));
+    appendRelayedResponse(outbox, frame, static_cast<uint32_t>(awaited.ticket));
   }
   sendQueued(*way, nowMs);
   return true;
@@ -217,13 +218,13 @@ void Forwarder::fail(const Awaited& awaited, Status status) {
 }
 
 // Returns the outbox for the answer; nullptr: the client is gone.
-std::string* Forwarder::end(const Awaited& awaited, size_t answerBytes) {
+std::string* Forwarder::end(const Awaited& awaited, size_t responseBytes) {
   relayed_--;
   Connection* client = connections_.find(awaited.client);
   if (client == nullptr) return nullptr;
   client->forwarding.requests--;
   client->forwarding.bytes -= awaited.bytes;
-  client->forwarding.window.noteAnswer(answerBytes);
+  client->forwarding.window.noteResponse(responseBytes);
   if (client->isPaused() || client->isFinished()) connections_.resume(*client);
   return outboxes_.of(awaited.client);
 }

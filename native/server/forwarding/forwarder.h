@@ -66,10 +66,10 @@ class Forwarder {
     std::function<bool(int32_t client, uint64_t ticket)> recall;
   };
 
-  Forwarder(Worker& worker, ConnectionTable& connections, Outboxes& outboxes, Routes& routes, size_t answerBytesMax,
+  Forwarder(Worker& worker, ConnectionTable& connections, Outboxes& outboxes, Routes& routes, size_t responseBytesMax,
             Redis redis)
       : worker_(worker), connections_(connections), outboxes_(outboxes), routes_(routes),
-        answerBytesMax_(answerBytesMax), redis_(std::move(redis)) {}
+        responseBytesMax_(responseBytesMax), redis_(std::move(redis)) {}
 
   // `features`: those that both nodes have. False: there is a connection to this node already.
   bool up(int32_t connection, uint16_t node, uint32_t features);
@@ -82,10 +82,10 @@ class Forwarder {
   bool hear(int32_t connection, const Reply& reply, std::string_view frame, uint64_t nowMs);
   // Called about every 100 ms.
   void tick(uint64_t nowMs);
-  bool awaitsAnswers() const {
+  bool awaitsResponses() const {
     return std::any_of(ways_.begin(), ways_.end(), [](const Way& way) { return !way.awaited.empty(); });
   }
-  bool awaitsAnswersOn(int32_t connection) const {
+  bool awaitsResponsesOn(int32_t connection) const {
     const auto awaits = [connection](const Way& way) { return way.connection == connection && !way.awaited.empty(); };
     return std::any_of(ways_.begin(), ways_.end(), awaits);
   }
@@ -135,7 +135,7 @@ class Forwarder {
     std::unordered_map<uint32_t, Awaited> awaited;
     std::deque<Ahead> ahead;  // requests after the last one that was answered
     size_t aheadBytes = 0;
-    size_t answerBytes = 0;  // the largest of the recent answers
+    size_t responseBytes = 0;  // the largest of the recent answers
     Lanes lanes;
     std::unique_ptr<RelayedWatches> watches;  // nullptr until a client watches
     uint32_t watchId = 0;                     // of the WATCH that is under way
@@ -166,13 +166,13 @@ class Forwarder {
   void refuse(Way& way, const Queued& request);
   void close(int32_t connection, protocol::Status ofWrites);
   void fail(const Awaited& awaited, protocol::Status status);
-  std::string* end(const Awaited& awaited, size_t answerBytes);
+  std::string* end(const Awaited& awaited, size_t responseBytes);
 
   Worker& worker_;
   ConnectionTable& connections_;
   Outboxes& outboxes_;
   Routes& routes_;
-  const size_t answerBytesMax_;
+  const size_t responseBytesMax_;
   const Redis redis_;
   std::vector<Way> ways_;
   std::unordered_map<uint16_t, Missed> missed_;  // by node

@@ -15,15 +15,15 @@ using protocol::Status;
 namespace {
 
 // A longer time between two ticks is a pause of this process, and does not count against other nodes.
-constexpr uint64_t TICK_GAP_MS_MAX = 200;
+constexpr uint64_t TICK_INTERVAL_MS_MAX = 200;
 // Batches may wait for replicas or be long tasks, so only an unanswered probe shows silence.
 constexpr uint64_t BATCH_PROBE_MS = 50;
 // A probe waits behind a large request. The link is taken to carry 1 Mbit/s at least, for as long as heartbeats arrive.
 constexpr size_t UPLOAD_BYTES_PER_MS = 125;
 constexpr uint64_t UPLOAD_MS_MAX = 60'000;
-constexpr uint64_t HEARTBEAT_GAP_MS_MAX = 1'000;
+constexpr uint64_t HEARTBEAT_INTERVAL_MS_MAX = 1'000;
 // Tasks are repeated far more often. After a longer gap, a missing connection is a new case.
-constexpr uint64_t MISSED_GAP_MS_MAX = 1'000;
+constexpr uint64_t MISSED_INTERVAL_MS_MAX = 1'000;
 
 }  // namespace
 
@@ -44,12 +44,12 @@ void Forwarder::noteRoundTrip(Way& way, uint64_t ms, uint64_t nowMs) {
 
 void Forwarder::noteMissing(uint16_t node, uint64_t nowMs) {
   Missed& missed = missed_.try_emplace(node, Missed{nowMs, nowMs}).first->second;
-  if (nowMs > std::exchange(missed.lastMs, nowMs) + MISSED_GAP_MS_MAX) missed.firstMs = nowMs;
+  if (nowMs > std::exchange(missed.lastMs, nowMs) + MISSED_INTERVAL_MS_MAX) missed.firstMs = nowMs;
   if (nowMs >= missed.firstMs + routes_.failoverMs() / 2) routes_.setFailed(node, true);
 }
 
 void Forwarder::tick(uint64_t nowMs) {
-  const uint64_t passedMs = std::min(nowMs - std::exchange(tickedAtMs_, nowMs), TICK_GAP_MS_MAX);
+  const uint64_t passedMs = std::min(nowMs - std::exchange(tickedAtMs_, nowMs), TICK_INTERVAL_MS_MAX);
   for (Way& way : ways_) {
     if (nowMs >= way.quietSinceMs + BATCH_PROBE_MS) judge(way, passedMs, nowMs);
     if (way.watches == nullptr) continue;
@@ -74,7 +74,7 @@ void Forwarder::judge(Way& way, uint64_t passedMs, uint64_t nowMs) {
 // The time for which the node may be receiving a request, and so has nothing to answer.
 uint64_t Forwarder::uploadMs(const Way& way) const {
   const uint64_t heardAtMs = worker_.copies().peers.news(way.node).heardAtMs;
-  if (heardAtMs == 0 || steadyMs(worker_.view()) > heardAtMs + HEARTBEAT_GAP_MS_MAX + way.roundTripMs) return 0;
+  if (heardAtMs == 0 || steadyMs(worker_.view()) > heardAtMs + HEARTBEAT_INTERVAL_MS_MAX + way.roundTripMs) return 0;
   size_t bytes = 0;
   for (const auto& [id, awaited] : way.awaited) bytes = std::max(bytes, awaited.bytes);
   return std::min<uint64_t>(bytes / UPLOAD_BYTES_PER_MS, UPLOAD_MS_MAX);

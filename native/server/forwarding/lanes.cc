@@ -6,19 +6,19 @@
 namespace henge {
 
 void Lanes::enter(int32_t client, const Lane& lane) {
-  byTurn_.emplace(lane.turn, client);
+  bySequence_.emplace(lane.sequence, client);
   byCost_.emplace(lane.cost, client);
 }
 
 void Lanes::leave(int32_t client, const Lane& lane) {
-  byTurn_.erase({lane.turn, client});
+  bySequence_.erase({lane.sequence, client});
   byCost_.erase({lane.cost, client});
 }
 
 void Lanes::add(Queued request) {
   const int32_t client = request.awaited.client;
   Lane& lane = lanes_[client];
-  if (lane.requests.empty()) lane.turn = ++turns_;
+  if (lane.requests.empty()) lane.sequence = ++lastSequence_;
   else leave(client, lane);
   lane.cost += request.cost;
   lane.requests.push_back(std::move(request));
@@ -27,13 +27,13 @@ void Lanes::add(Queued request) {
 
 Queued Lanes::take() {
   assert(!isEmpty());
-  const int32_t client = cheapBytes_ > 0 ? byCost_.begin()->second : byTurn_.begin()->second;
+  const int32_t client = cheapBytes_ > 0 ? byCost_.begin()->second : bySequence_.begin()->second;
   Lane& lane = lanes_[client];
   leave(client, lane);
   Queued request = std::move(lane.requests.front());
   lane.requests.pop_front();
   lane.cost -= request.cost;
-  lane.turn = ++turns_;
+  lane.sequence = ++lastSequence_;
   if (lane.requests.empty()) lanes_.erase(client);
   else enter(client, lane);
   return request;

@@ -52,16 +52,16 @@ class Lanes {
   struct Lane {
     std::list<Queued> requests;
     size_t cost = 0;
-    uint64_t turn = 0;
+    uint64_t sequence = 0;
   };
 
   void enter(int32_t client, const Lane& lane);
   void leave(int32_t client, const Lane& lane);
 
   std::map<int32_t, Lane> lanes_;  // by client; none is empty
-  std::set<std::pair<uint64_t, int32_t>> byTurn_;
+  std::set<std::pair<uint64_t, int32_t>> bySequence_;
   std::set<std::pair<size_t, int32_t>> byCost_;
-  uint64_t turns_ = 0;
+  uint64_t lastSequence_ = 0;
   int64_t cheapBytes_ = 0;  // that the cheapest lanes may still take; none: the next lane in turn goes
 };
 

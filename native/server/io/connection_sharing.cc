@@ -17,8 +17,8 @@ struct Address {
   socklen_t bytes = 0;
 
   // A name that begins with a zero byte is not in the file system, and ends with its socket.
-  Address(const std::string& memory, uint32_t place) {
-    const std::string name = memory + "/" + std::to_string(place);
+  Address(const std::string& memory, uint32_t workerIndex) {
+    const std::string name = memory + "/" + std::to_string(workerIndex);
     address.sun_family = AF_UNIX;
     const size_t length = std::min(name.size(), sizeof address.sun_path - 1);
     memcpy(address.sun_path + 1, name.data(), length);
@@ -47,9 +47,10 @@ struct Letter {
 
 }  // namespace
 
-ConnectionSharing::ConnectionSharing(const std::string& incarnation, uint32_t place) : name_("henge/" + incarnation) {
+ConnectionSharing::ConnectionSharing(const std::string& incarnation, uint32_t workerIndex)
+    : name_("henge/" + incarnation) {
   mailbox_ = socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  const Address own(name_, place);
+  const Address own(name_, workerIndex);
   const int on = 1;
   if (mailbox_ < 0) return;
   if (setsockopt(mailbox_, SOL_SOCKET, SO_PASSCRED, &on, sizeof on) == 0 &&
@@ -64,11 +65,11 @@ ConnectionSharing::~ConnectionSharing() {
   if (mailbox_ >= 0) ::close(mailbox_);
 }
 
-void ConnectionSharing::wake(uint32_t places) const {
-  for (uint32_t left = places; left != 0; left &= left - 1) pass(-1, static_cast<uint32_t>(__builtin_ctz(left)));
+void ConnectionSharing::wake(uint32_t workers) const {
+  for (uint32_t left = workers; left != 0; left &= left - 1) pass(-1, static_cast<uint32_t>(__builtin_ctz(left)));
 }
 
-bool ConnectionSharing::pass(int descriptor, uint32_t place, Speaks speaks) const {
+bool ConnectionSharing::pass(int descriptor, uint32_t workerIndex, Speaks speaks) const {
   if (mailbox_ < 0) return false;
   Letter letter(descriptor < 0 ? 0 : SENT_BYTES);
   letter.byte = static_cast<char>(speaks);
@@ -78,7 +79,7 @@ bool ConnectionSharing::pass(int descriptor, uint32_t place, Speaks speaks) cons
     header->cmsg_len = CMSG_LEN(sizeof descriptor);
     memcpy(CMSG_DATA(header), &descriptor, sizeof descriptor);
   }
-  Address to(name_, place);
+  Address to(name_, workerIndex);
   letter.message.msg_name = &to.address;
   letter.message.msg_namelen = to.bytes;
   return sendmsg(mailbox_, &letter.message, MSG_DONTWAIT | MSG_NOSIGNAL) > 0;

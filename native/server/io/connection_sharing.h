@@ -19,19 +19,19 @@ namespace henge {
 
 class ConnectionSharing {
  public:
-  // Opens the mailbox of the worker at `place` in the memory with this incarnation.
-  ConnectionSharing(const std::string& incarnation, uint32_t place);
+  // Opens the mailbox of the worker at `workerIndex` in the memory with this incarnation.
+  ConnectionSharing(const std::string& incarnation, uint32_t workerIndex);
   ~ConnectionSharing();
   ConnectionSharing(const ConnectionSharing&) = delete;
   ConnectionSharing& operator=(const ConnectionSharing&) = delete;
 
   // The mailbox's descriptor, which is readable when there are messages; -1: the mailbox could not be opened.
   int mailbox() const { return mailbox_; }
-  // Passes a connection to the worker at `place`. False: that worker did not get it, and the caller must serve it. A
-  // descriptor of -1 only wakes the worker.
-  bool pass(int descriptor, uint32_t place, Speaks speaks = Speaks::HENGE) const;
+  // Passes a connection to the worker at `workerIndex`. False: that worker did not get it, and the caller must serve
+  // it. A descriptor of -1 only wakes the worker.
+  bool pass(int descriptor, uint32_t workerIndex, Speaks speaks = Speaks::HENGE) const;
   // Wakes workers, a bit for each place, so that they read events.
-  void wake(uint32_t places) const;
+  void wake(uint32_t workers) const;
   // Takes the next connection that was passed to this worker; -1: there is none. LOST: the kernel has closed one,
   // because this process has no descriptor left.
   static constexpr int LOST = -2;

@@ -85,7 +85,7 @@ class EpollSockets final : public Sockets {
 
   // HOT: once for each ready connection of a round. The connection may have ended earlier in the round.
   void serve(int32_t connection, uint32_t events) {
-    const Turn turn(engine_, lock_);
+    const EngineGuard guard(engine_, lock_);
     if ((events & EPOLLOUT) != 0) inlet_->writable(connection);
     const int descriptor = descriptorOf(connection);
     const bool isBroken = (events & (EPOLLHUP | EPOLLERR)) != 0;

@@ -75,7 +75,7 @@ Loop::Loop(Engine& engine, EngineLock& lock, const std::string& memory,
       lock_(lock),
       certificates_(std::move(certificates)),
       onNews_(std::move(onNews)),
-      neighbours_(memory, engine.worker().store().place()) {}
+      neighbours_(memory, engine.worker().store().workerIndex()) {}
 
 Loop::~Loop() {
   if (thread_.joinable()) {
@@ -137,10 +137,10 @@ void Loop::adopt(int32_t connection, int descriptor, std::unique_ptr<TlsStream> 
   newcomers_.push_back({connection, descriptor, std::move(stream)});
 }
 
-int32_t Loop::dialSibling(uint32_t place) {
+int32_t Loop::dialSibling(uint32_t workerIndex) {
   int ends[2];
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) != 0) return -1;
-  const int32_t connection = neighbours_.pass(ends[1], place, Speaks::FEED) ? engine_.dialled() : -1;
+  const int32_t connection = neighbours_.pass(ends[1], workerIndex, Speaks::FEED) ? engine_.dialled() : -1;
   ::close(ends[1]);
   if (connection < 0) ::close(ends[0]);
   else adopt(connection, ends[0], nullptr);
@@ -219,7 +219,7 @@ int Loop::endRound() {
   bool hasFreed = false;
   uint32_t sleepers = 0;
   {
-    const Turn turn(engine_, lock_);
+    const EngineGuard guard(engine_, lock_);
     const uint64_t nowMs = monotonicMs();
     takeIn();
     runTicks(nowMs);
@@ -303,7 +303,7 @@ void Loop::acceptAll(Listener& listener) {
       return;
     }
     const uint32_t next = engine_.copies().siblings.idlest();
-    if (next != engine_.worker().store().place() && neighbours_.pass(descriptor, next, listener.speaks))
+    if (next != engine_.worker().store().workerIndex() && neighbours_.pass(descriptor, next, listener.speaks))
       ::close(descriptor);
     else serve(descriptor, listener.speaks);
   }
@@ -323,7 +323,7 @@ void Loop::serve(int descriptor, Speaks speaks) {
   const bool isInReserve = reserve_.has(descriptor);
   if (isInReserve && speaks == Speaks::REDIS) return refuseRedis(descriptor);
   if (isInReserve) arrivals_++;
-  const Turn turn(engine_, lock_);
+  const EngineGuard guard(engine_, lock_);
   std::unique_ptr<TlsStream> stream;
   const bool needsTls = certificates_ != nullptr && speaks != Speaks::FEED;
   if (needsTls) stream = certificates_->open(TlsStream::Side::LISTENER);
@@ -358,7 +358,7 @@ void Loop::refuseOne(Listener& listener) {
 
 void Loop::noteShortage() {
   arrivals_++;
-  const Turn turn(engine_, lock_);
+  const EngineGuard guard(engine_, lock_);
   refusals_.outOfDescriptors++;
 }
 

@@ -62,7 +62,7 @@ class Loop {
   // Serves a connection of the engine by this socket. `stream`, if any, encrypts it.
   void adopt(int32_t connection, int descriptor, std::unique_ptr<TlsStream> stream);
   // Opens a connection to the worker at `place`, for a feed. -1: it could not be opened.
-  int32_t dialSibling(uint32_t place);
+  int32_t dialSibling(uint32_t workerIndex);
   // The IP address of the other end; empty: it has none, or the connection has ended.
   std::string addressOf(int32_t connection);
   // Whether the connection must not stay as a client's, because its descriptor is kept for nodes. Counts the refusal.

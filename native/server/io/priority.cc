@@ -16,7 +16,7 @@ constexpr uint64_t PART = 4;
 // An ordinary thread gets three times the share of another one, and is woken sooner because its turns are short. Before
 // 6.12, Linux ignores the length of turns.
 constexpr int NICENESS = -5;
-constexpr uint64_t TURN_NS = 100'000;
+constexpr uint64_t QUANTUM_NS = 100'000;
 
 // The kernel's sched_attr. Its header cannot be included beside glibc's.
 struct Scheduling {
@@ -25,7 +25,7 @@ struct Scheduling {
   uint64_t flags = 1;  // SCHED_FLAG_RESET_ON_FORK: threads that this one starts are ordinary ones
   int32_t niceness = 0;
   uint32_t priority = 0;
-  uint64_t turnNs = 0;
+  uint64_t quantumNs = 0;
   uint64_t deadlineNs = 0;
   uint64_t periodNs = 0;
 };
@@ -65,7 +65,7 @@ void Priority::goFirst() {
 
 void Priority::share() {
   Scheduling scheduling;
-  scheduling.turnNs = TURN_NS;
+  scheduling.quantumNs = QUANTUM_NS;
   scheduling.niceness = niceness_ + NICENESS;
   const bool isAllowed = schedule(scheduling);
   scheduling.niceness = niceness_;

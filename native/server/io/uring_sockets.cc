@@ -38,7 +38,7 @@ constexpr size_t COLLECTED_BYTES_MAX = 16 * 1024;
 constexpr size_t RECEIVES_MAX = 256;
 
 // A chunk that fills a receive buffer (uring.cc) may be the beginning of a long frame.
-constexpr int LONG_CHUNK_BYTES = 16 * 1024;
+constexpr int LONG_READ_BYTES = 16 * 1024;
 // The most that is read at once of another node's long frame: a whole batch of items.
 constexpr size_t REST_BYTES_MAX = 256 * 1024;
 
@@ -285,13 +285,13 @@ class UringSockets final : public Sockets {
       case Kind::RECEIVE:
         if (socket != nullptr) received(*socket, done);
         if (Uring::hasBuffer(done)) uring_.giveBack(done);
-        if (done.res >= LONG_CHUNK_BYTES) receiveRest(about);
+        if (done.res >= LONG_READ_BYTES) receiveRest(about);
         return;
       case Kind::WRITABLE: {
         if (socket == nullptr) return;
         socket->isPolled = false;
         change(*socket);
-        const Turn turn(engine_, lock_);
+        const EngineGuard guard(engine_, lock_);
         return inlet_->writable(about);
       }
       case Kind::READY:
@@ -310,7 +310,7 @@ class UringSockets final : public Sockets {
     change(socket);
     if (done.res == -ENOBUFS) return enqueue(socket);
     if (done.res == -EINTR) return;
-    const Turn turn(engine_, lock_);
+    const EngineGuard guard(engine_, lock_);
     if (done.res > 0) return inlet_->receive(connection, uring_.bytesOf(done));
     if (done.res == 0) return inlet_->finished(connection);
     close(connection);
@@ -323,16 +323,16 @@ class UringSockets final : public Sockets {
     const Socket* socket = sockets_.find(connection);
     if (socket == nullptr || !socket->isReadable || inlet_ != &engine_) return;
     const size_t wanted = std::min(restOfFrame(connection), REST_BYTES_MAX);
-    if (wanted < size_t{LONG_CHUNK_BYTES}) return;
+    if (wanted < size_t{LONG_READ_BYTES}) return;
     if (rest_ == nullptr) rest_.reset(new char[REST_BYTES_MAX]);
     const ssize_t bytes = recv(socket->descriptor, rest_.get(), wanted, MSG_DONTWAIT);
     if (bytes <= 0) return;  // the next receive finds out if the connection has ended
-    const Turn turn(engine_, lock_);
+    const EngineGuard guard(engine_, lock_);
     inlet_->receive(connection, {rest_.get(), static_cast<size_t>(bytes)});
   }
 
   size_t restOfFrame(int32_t number) {
-    const Turn turn(engine_, lock_);
+    const EngineGuard guard(engine_, lock_);
     const Connection* connection = engine_.session().connections().find(number);
     if (connection == nullptr || !connection->gate.isPeer || connection->input != Connection::Input::DRAINED) return 0;
     return connection->backlog.isEmpty() ? 0 : missingBytes(connection->backlog.view());
@@ -342,7 +342,7 @@ class UringSockets final : public Sockets {
   void sent(Socket& socket, ssize_t result) {
     const size_t taken = takenOf(result, socket.output.size());
     if (taken < socket.output.size()) {
-      const Turn turn(engine_, lock_);
+      const EngineGuard guard(engine_, lock_);
       inlet_->takeBack(socket.connection, std::string_view(socket.output).substr(taken));
     }
     socket.output.clear();

@@ -5,15 +5,15 @@
 #pragma once
 
 #include "../../commands/redis/task_runner.h"
-#include "../connections/chunk.h"
+#include "../connections/time_slice.h"
 #include "../forwarding/forwarder.h"
 
 namespace henge {
 
 class DegradedReads {
  public:
-  DegradedReads(Chunk& chunk, Executor& executor, Routes& routes, redis::TaskRunner& runner, Forwarder& forwarder)
-      : chunk_(chunk), executor_(executor), worker_(executor.worker()), routes_(routes), runner_(runner),
+  DegradedReads(TimeSlice& slice, Executor& executor, Routes& routes, redis::TaskRunner& runner, Forwarder& forwarder)
+      : slice_(slice), executor_(executor), worker_(executor.worker()), routes_(routes), runner_(runner),
         forwarder_(forwarder) {}
 
   // Takes a batch of the running connection. False: too few copies can be asked.
@@ -27,10 +27,10 @@ class DegradedReads {
  private:
   void ask(uint32_t number, redis::DegradedRead& read, uint32_t key);
   std::optional<redis::DegradedRead::Copy> readHere(Operation get);
-  std::optional<redis::DegradedRead::Copy> copyOf(const Answer& answer, std::string_view value) const;
+  std::optional<redis::DegradedRead::Copy> copyOf(const OperationResult& result, std::string_view value) const;
   void end(const redis::DegradedRead& read);
 
-  Chunk& chunk_;
+  TimeSlice& slice_;
   Executor& executor_;
   Worker& worker_;
   Routes& routes_;

@@ -16,14 +16,14 @@ constexpr uint64_t INTERVAL_NS = 490 * NANOSECONDS_PER_MS;
 // A peer that is silent for longer may be lost.
 constexpr uint64_t LATE_NS = 1'000 * NANOSECONDS_PER_MS;
 // More than a stall of a busy machine; a member that is silent for longer is about to be declared away.
-constexpr uint64_t UNANSWERED_MS_MAX = 5'000;
+constexpr uint64_t OUTSTANDING_MS_MAX = 5'000;
 // Counted in ticks, which do not pass while the whole process stands still.
-constexpr uint32_t PULSELESS_TICKS_MAX = ticks(UNANSWERED_MS_MAX);
+constexpr uint32_t PULSELESS_TICKS_MAX = ticks(OUTSTANDING_MS_MAX);
 
 }  // namespace
 
 void Heartbeats::linkUp(int32_t connection, uint16_t node) {
-  BeatAnswer& last = outbound_[connection].last;
+  BeatResponse& last = outbound_[connection].last;
   last.connection = connection;
   last.node = node;
 }
@@ -51,13 +51,13 @@ Lateness Heartbeats::pulse(bool* hasSent) {
   const Heartbeat beat = own();
   for (auto& [connection, link] : outbound_) {
     // On a full link the heartbeat waits behind data, whose answers show that the link lives.
-    const bool hasProgressed = std::exchange(link.answersAtPulse, link.answers) != link.answers;
-    if (hasProgressed && link.unansweredSinceNs) link.unansweredSinceNs = nowNs;
-    const uint64_t unansweredNs = nowNs - link.unansweredSinceNs.value_or(nowNs);
+    const bool hasProgressed = std::exchange(link.responsesAtPulse, link.responses) != link.responses;
+    if (hasProgressed && link.outstandingSinceNs) link.outstandingSinceNs = nowNs;
+    const uint64_t outstandingNs = nowNs - link.outstandingSinceNs.value_or(nowNs);
     // An epoch is announced at once, if the peer has not answered in it and no heartbeat is in flight.
-    const bool isEpochNews = !link.unansweredSinceNs && link.last.epoch < beat.epoch;
-    if (unansweredNs > LATE_NS) late.isAnyLate = true;
-    if (unansweredNs > UNANSWERED_MS_MAX * NANOSECONDS_PER_MS) {
+    const bool isEpochNews = !link.outstandingSinceNs && link.last.epoch < beat.epoch;
+    if (outstandingNs > LATE_NS) late.isAnyLate = true;
+    if (outstandingNs > OUTSTANDING_MS_MAX * NANOSECONDS_PER_MS) {
       late.silent.push_back(link.last.node);
     } else if (nowNs >= link.nextAtNs || isEpochNews) {
       send(link, beat, nowNs);
@@ -69,7 +69,7 @@ Lateness Heartbeats::pulse(bool* hasSent) {
 
 void Heartbeats::send(Outbound& link, Heartbeat beat, uint64_t nowNs) {
   link.nextAtNs = nowNs + INTERVAL_NS;
-  if (!link.unansweredSinceNs) link.unansweredSinceNs = nowNs;
+  if (!link.outstandingSinceNs) link.outstandingSinceNs = nowNs;
   beat.watermarkMs = worker_.copies().peers.watermarkMs(link.last.node);
   beat.hasAllBefore = worker_.copies().peers.hasAllBefore(link.last.node);
   // After the watermark was read: this sends the clear marks that go first (docs/internals/replication.md, rule 16).
@@ -84,30 +84,30 @@ bool Heartbeats::receive(const Connection& connection, uint32_t id, std::string_
   if (!beat) return false;
   const uint16_t node = connection.node;
   PeerStatus& peers = worker_.copies().peers;
-  Heartbeat answer = own();
+  Heartbeat response = own();
   // In a later epoch the sender may lead fewer slots, and its watermark covers only those that it leads.
-  const bool isOfThisEpoch = beat->epoch == answer.epoch;
+  const bool isOfThisEpoch = beat->epoch == response.epoch;
   const bool isKnown = peers.knows(node, beat->incarnation);
   peers.heard(node, beat->incarnation, isOfThisEpoch ? beat->watermarkMs : peers.news(node).watermarkMs);
   if (isOfThisEpoch && beat->hasAllBefore) peers.noteProven(node, beat->epoch);
 
-  const auto hasAnswered = [node](const auto& one) { return one.second.last.node == node && one.second.hasAnswered; };
-  const bool isMet = std::any_of(outbound_.begin(), outbound_.end(), hasAnswered);
+  const auto hasResponded = [node](const auto& one) { return one.second.last.node == node && one.second.hasResponded; };
+  const bool isMet = std::any_of(outbound_.begin(), outbound_.end(), hasResponded);
   // A heartbeat precedes the peer's items, so its clock counts until there is a measurement. One that has waited in a
   // cut network looks like a slow clock, so it must not undo what an earlier link has measured.
-  const uint64_t aheadMs = beat->storeMs - answer.storeMs;
-  const uint64_t waitedMsMax = isKnown ? UNANSWERED_MS_MAX : 0;
+  const uint64_t aheadMs = beat->storeMs - response.storeMs;
+  const uint64_t waitedMsMax = isKnown ? OUTSTANDING_MS_MAX : 0;
   if (!isMet) peers.boundClockAhead(node, static_cast<int64_t>(aheadMs), static_cast<int64_t>(aheadMs + waitedMsMax));
 
   Inbound& inbound = inbound_[connection.number];
-  if (!isMet || beat->epoch != inbound.last.epoch || beat->epoch > answer.epoch) inbound.isNews = hasNews_ = true;
+  if (!isMet || beat->epoch != inbound.last.epoch || beat->epoch > response.epoch) inbound.isNews = hasNews_ = true;
   inbound.last = {node, beat->epoch};
 
   surveySlots();
   const std::string withheld = beat->readsWithheld ? withheldFrom(node) : std::string();
-  answer.isLacking = isLacking_;
-  answer.withheld = withheld;
-  appendHeartbeatAnswer(outboxes_.of(connection.number), id, answer);
+  response.isLacking = isLacking_;
+  response.withheld = withheld;
+  appendHeartbeatResponse(outboxes_.of(connection.number), id, response);
   return true;
 }
 
@@ -142,41 +142,42 @@ bool Heartbeats::hear(int32_t connection, const Reply& reply) {
   std::vector<Sent>& underWay = found->second.underWay;
   const auto sent = std::find_if(underWay.begin(), underWay.end(), [&](const Sent& one) { return one.id == reply.id; });
   if (sent == underWay.end()) {
-    found->second.answers++;
+    found->second.responses++;
     return false;
   }
   const uint64_t sentAtNs = sent->atNs;
   underWay.erase(sent);
   leader_.endOwn(connection, reply.id);
   // A refusal counts as no answer.
-  if (const std::optional<Heartbeat> answer = parseHeartbeatAnswer(reply)) noteAnswer(found->second, *answer, sentAtNs);
+  if (const std::optional<Heartbeat> response = parseHeartbeatResponse(reply))
+    noteResponse(found->second, *response, sentAtNs);
   return true;
 }
 
-void Heartbeats::noteAnswer(Outbound& link, const Heartbeat& answer, uint64_t sentAtNs) {
+void Heartbeats::noteResponse(Outbound& link, const Heartbeat& response, uint64_t sentAtNs) {
   PeerStatus& peers = worker_.copies().peers;
-  BeatAnswer& last = link.last;
+  BeatResponse& last = link.last;
   const Heartbeat ours = own();
-  link.unansweredSinceNs.reset();
+  link.outstandingSinceNs.reset();
   const uint64_t roundTripNs = clock_() - sentAtNs;
-  link.answers++;
+  link.responses++;
   link.roundTrips++;
   link.roundTripNs = roundTripNs;
-  link.clock.measure(answer, ours, roundTripNs);
-  if (answer.epoch <= ours.epoch) leader_.isolation().heard(last.node, roundTripNs / NANOSECONDS_PER_MS);
+  link.clock.measure(response, ours, roundTripNs);
+  if (response.epoch <= ours.epoch) leader_.isolation().heard(last.node, roundTripNs / NANOSECONDS_PER_MS);
   const auto aheadMs = static_cast<uint64_t>(link.clock.best().storeAheadMs);
   const uint64_t errorMs = link.clock.best().roundTripNs / 2 / NANOSECONDS_PER_MS;
   peers.boundClockAhead(last.node, static_cast<int64_t>(aheadMs - errorMs), static_cast<int64_t>(aheadMs + errorMs));
-  if (peers.meet(last.node, answer.incarnation)) last.isEmptied = true;
+  if (peers.meet(last.node, response.incarnation)) last.isEmptied = true;
 
-  const bool isSame = link.hasAnswered && answer.epoch == last.epoch && answer.incarnation == last.incarnation &&
-                      answer.withheld == last.withheld;
-  if (!isSame || last.isEmptied || answer.isLacking || answer.epoch > ours.epoch) link.isNews = hasNews_ = true;
-  link.hasAnswered = true;
-  last.epoch = answer.epoch;
-  last.incarnation = answer.incarnation;
-  last.isLacking = answer.isLacking;
-  last.withheld = answer.withheld;
+  const bool isSame = link.hasResponded && response.epoch == last.epoch && response.incarnation == last.incarnation &&
+                      response.withheld == last.withheld;
+  if (!isSame || last.isEmptied || response.isLacking || response.epoch > ours.epoch) link.isNews = hasNews_ = true;
+  link.hasResponded = true;
+  last.epoch = response.epoch;
+  last.incarnation = response.incarnation;
+  last.isLacking = response.isLacking;
+  last.withheld = response.withheld;
 }
 
 BeatNews Heartbeats::takeNews() {
@@ -186,7 +187,7 @@ BeatNews Heartbeats::takeNews() {
     if (std::exchange(inbound.isNews, false)) news.heard.push_back(inbound.last);
   }
   for (auto& [connection, link] : outbound_) {
-    if (std::exchange(link.isNews, false)) news.answers.push_back(link.last);
+    if (std::exchange(link.isNews, false)) news.responses.push_back(link.last);
     link.last.isEmptied = false;
   }
   return news;
@@ -195,7 +196,7 @@ BeatNews Heartbeats::takeNews() {
 std::vector<ClockOffset> Heartbeats::clockOffsets() const {
   std::vector<ClockOffset> offsets;
   for (const auto& [connection, link] : outbound_) {
-    if (link.hasAnswered) offsets.push_back({link.last.node, link.clock.best().machineAheadMs});
+    if (link.hasResponded) offsets.push_back({link.last.node, link.clock.best().machineAheadMs});
   }
   return offsets;
 }
@@ -210,7 +211,7 @@ LinkReading Heartbeats::read(uint16_t node) const {
   for (const auto& [connection, link] : outbound_) {
     if (link.last.node != node) continue;
     reading.connection = connection;
-    reading.answers = link.answers;
+    reading.responses = link.responses;
     reading.roundTrips = link.roundTrips;
     reading.roundTripMs = static_cast<double>(link.roundTripNs) / NANOSECONDS_PER_MS;
     if (link.underWay.empty()) continue;

@@ -25,8 +25,8 @@
 #include <string>
 #include <vector>
 
-#include "../connections/chunk.h"
 #include "../connections/outboxes.h"
+#include "../connections/time_slice.h"
 #include "peer_clock.h"
 
 namespace henge {
@@ -42,7 +42,7 @@ struct HeardBeat {
 };
 
 // The last answer on a link.
-struct BeatAnswer {
+struct BeatResponse {
   int32_t connection = -1;
   uint16_t node = 0;
   uint32_t epoch = 0;
@@ -54,7 +54,7 @@ struct BeatAnswer {
 
 struct BeatNews {
   std::vector<HeardBeat> heard;
-  std::vector<BeatAnswer> answers;
+  std::vector<BeatResponse> responses;
 };
 
 struct ClockOffset {
@@ -65,7 +65,7 @@ struct ClockOffset {
 // What is known of the way to a node at this moment (src/store/heartbeats.ts).
 struct LinkReading {
   int32_t connection = -1;
-  uint64_t answers = 0;
+  uint64_t responses = 0;
   uint64_t roundTrips = 0;
   double roundTripMs = 0;
   uint64_t waitedMs = 0;
@@ -99,7 +99,7 @@ class Heartbeats {
   // Of the link's last few heartbeats; 0: none was answered.
   uint64_t shortestRoundTripNs(int32_t connection) const {
     const auto found = outbound_.find(connection);
-    return found == outbound_.end() || !found->second.hasAnswered ? 0 : found->second.clock.best().roundTripNs;
+    return found == outbound_.end() || !found->second.hasResponded ? 0 : found->second.clock.best().roundTripNs;
   }
   // Takes a node's heartbeat, and answers it. False: it is malformed.
   bool receive(const Connection& connection, uint32_t id, std::string_view extras, std::string_view key);
@@ -116,15 +116,15 @@ class Heartbeats {
 
   // A link of this worker.
   struct Outbound {
-    BeatAnswer last;
-    bool hasAnswered = false;
+    BeatResponse last;
+    bool hasResponded = false;
     bool isNews = false;
     uint64_t nextAtNs = 0;
-    std::optional<uint64_t> unansweredSinceNs;
+    std::optional<uint64_t> outstandingSinceNs;
     std::vector<Sent> underWay;
     PeerClock clock;
-    uint64_t answers = 0;  // to requests of any kind
-    uint64_t answersAtPulse = 0;
+    uint64_t responses = 0;  // to requests of any kind
+    uint64_t responsesAtPulse = 0;
     uint64_t roundTrips = 0;
     uint64_t roundTripNs = 0;
   };
@@ -137,7 +137,7 @@ class Heartbeats {
 
   Heartbeat own() const;
   void send(Outbound& link, Heartbeat beat, uint64_t nowNs);
-  void noteAnswer(Outbound& link, const Heartbeat& answer, uint64_t sentAtNs);
+  void noteResponse(Outbound& link, const Heartbeat& response, uint64_t sentAtNs);
   void surveySlots();
   std::string withheldFrom(uint16_t node);
 

@@ -23,45 +23,45 @@ bool HengeChannels::run(const Request& request, const Operation& operation, bool
     case ChannelOpcode::PUBLISH:
       return publish(request, operation, hasExpired);
     case ChannelOpcode::LISTEN:
-      if (hasExpired) answerNow(request, Status::EXPIRED);
+      if (hasExpired) respondNow(request, Status::EXPIRED);
       else listen(request, kind(), operation.key);
       break;
     case ChannelOpcode::UNLISTEN:
-      channels_.unsubscribe(*chunk_.connection, kind(), operation.key);
+      channels_.unsubscribe(*slice_.connection, kind(), operation.key);
       // Through the outbox, so that it follows the subscription's last message.
-      appendListened(outboxes_.of(chunk_.connection->number), request.id, false);
+      appendListened(outboxes_.of(slice_.connection->number), request.id, false);
   }
   return true;
 }
 
 // A client sends a refused message again. So no later one may pass, or it would overtake that one.
 bool HengeChannels::publish(const Request& request, const Operation& operation, bool hasExpired) {
-  Connection& client = *chunk_.connection;
+  Connection& client = *slice_.connection;
   if (operation.value.size() > view_.valueBytesUsual) {
-    answerNow(request, Status::TOO_LARGE);
+    respondNow(request, Status::TOO_LARGE);
     return true;
   }
   const bool isRefused = hasExpired || client.publishing.isRefused;
   const Channels::Admission admission = isRefused ? Channels::Admission::CUT_OFF : channels_.admit(client);
   if (admission == Channels::Admission::WAIT) {
-    chunk_.flags |= OutputFlag::WAIT;
+    slice_.flags |= OutputFlag::WAIT;
     return false;
   }
   if (admission == Channels::Admission::CUT_OFF) {
     client.publishing.isRefused = true;
-    answerNow(request, hasExpired ? Status::EXPIRED : Status::NOT_READY);
+    respondNow(request, hasExpired ? Status::EXPIRED : Status::NOT_READY);
     return true;
   }
   const Message message{operation.key, operation.value, operation.encoding};
   if (const std::optional<uint64_t> reached = channels_.publish(client, *this, request.id, message))
-    chunk_.out += encodeScan(chunk_.out, request.id, *reached, 0);
+    slice_.out += encodeScan(slice_.out, request.id, *reached, 0);
   return true;
 }
 
 void HengeChannels::listen(const Request& request, TopicKind kind, std::string_view name) {
-  Connection& client = *chunk_.connection;
+  Connection& client = *slice_.connection;
   if (client.listens >= LISTENS_MAX || !channels_.subscribe(client, *this, kind, name))
-    return answerNow(request, Status::BUSY);
+    return respondNow(request, Status::BUSY);
   client.listens++;
   channels_.sync(client, *this, OF_LISTEN | request.id);
 }
@@ -82,7 +82,7 @@ void HengeChannels::deliver(Connection& client, const Delivery& delivery) {
 
 void HengeChannels::reportGap(Connection& client) { appendGap(outboxes_.of(client.number)); }
 
-void HengeChannels::answer(Connection& client, uint64_t ticket, const ChannelResult& result) {
+void HengeChannels::respond(Connection& client, uint64_t ticket, const ChannelResult& result) {
   std::string* const outbox = outboxes_.of(client.number);
   const auto id = static_cast<uint32_t>(ticket);
   if ((ticket & OF_LISTEN) != 0) {

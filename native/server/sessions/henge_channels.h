@@ -3,7 +3,7 @@
 
 #include "../../protocol/henge/encoder.h"
 #include "../channels/channels.h"
-#include "../connections/chunk.h"
+#include "../connections/time_slice.h"
 
 namespace henge {
 
@@ -12,8 +12,8 @@ class HengeChannels final : private Audience {
   // A client's LISTENs that may wait for their answers.
   static constexpr size_t LISTENS_MAX = 1'024;
 
-  HengeChannels(Chunk& chunk, Channels& channels, Outboxes& outboxes, const View& view)
-      : chunk_(chunk), channels_(channels), outboxes_(outboxes), view_(view) {}
+  HengeChannels(TimeSlice& slice, Channels& channels, Outboxes& outboxes, const View& view)
+      : slice_(slice), channels_(channels), outboxes_(outboxes), view_(view) {}
 
   // Runs a request of the chunk's connection. False: it must wait, and the chunk ends.
   bool run(const Request& request, const Operation& operation, bool hasExpired);
@@ -21,17 +21,17 @@ class HengeChannels final : private Audience {
  private:
   bool publish(const Request& request, const Operation& operation, bool hasExpired);
   void listen(const Request& request, TopicKind kind, std::string_view name);
-  void answerNow(const Request& request, protocol::Status status) {
-    chunk_.out += encodeStatus(chunk_.out, request.id, status);
+  void respondNow(const Request& request, protocol::Status status) {
+    slice_.out += encodeStatus(slice_.out, request.id, status);
   }
 
   void deliver(Connection& client, const Delivery& delivery) override;
   size_t unreadBytes(const Connection& client) const override { return client.outbox.size() + client.unsent.bytes(); }
   void reportGap(Connection& client) override;
   void reportOverflow(Connection&) override {}
-  void answer(Connection& client, uint64_t ticket, const ChannelResult& result) override;
+  void respond(Connection& client, uint64_t ticket, const ChannelResult& result) override;
 
-  Chunk& chunk_;
+  TimeSlice& slice_;
   Channels& channels_;
   Outboxes& outboxes_;
   const View& view_;

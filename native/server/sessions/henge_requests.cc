@@ -27,13 +27,13 @@ ClearScope scopeOf(const Operation& clear) {
 
 size_t HengeRequests::run(std::string_view bytes) {
   bytes_ = bytes;
-  if (chunk_.connection->isPaused() && backPressure_.holds(*chunk_.connection)) chunk_.flags |= OutputFlag::WAIT;
+  if (slice_.connection->isPaused() && backPressure_.holds(*slice_.connection)) slice_.flags |= OutputFlag::WAIT;
   size_t used = 0;
-  while (chunk_.mayGoOn()) {
+  while (slice_.mayGoOn()) {
     Sentence sentence;
     size_t count = 0;
     bool isOther = false;
-    for (size_t at = used; count < Chunk::BATCH && !isOther; at = frameEnds_[count++]) {
+    for (size_t at = used; count < TimeSlice::BATCH && !isOther; at = frameEnds_[count++]) {
       if (!parseNext(bytes.substr(at), count, &sentence)) break;
       frameEnds_[count] = at + requests_[count].frameBytes;
       const Request::Kind kind = requests_[count].kind;
@@ -42,17 +42,17 @@ size_t HengeRequests::run(std::string_view bytes) {
     if (count == 0) break;
     // A message for many subscribers takes long. Short turns would cost each of them a system call for a few messages.
     const bool isMessage = requests_[0].kind == Request::Kind::CHANNEL;
-    if (used > 0 && !isMessage && chunk_.isSliceOver()) {
-      chunk_.flags |= OutputFlag::MORE;
+    if (used > 0 && !isMessage && slice_.isSliceOver()) {
+      slice_.flags |= OutputFlag::MORE;
       break;
     }
 
     const size_t operations = isOther ? count - 1 : count;
     size_t done = runOperations(operations);
-    if (chunk_.connection->node == 0) {
-      chunk_.connection->requests += done;
+    if (slice_.connection->node == 0) {
+      slice_.connection->requests += done;
       if (done > 0) logOperations(done);
-      if (!chunk_.connection->forwarding.isOn) keySample_.add(operations_.data(), done);
+      if (!slice_.connection->forwarding.isOn) keySample_.add(operations_.data(), done);
     }
     if (done == operations && isOther && runOther(done, sentence)) done++;
     if (done > 0) used = frameEnds_[done - 1];
@@ -63,8 +63,8 @@ size_t HengeRequests::run(std::string_view bytes) {
 // Parses a frame, and checks the user's rights to it. False: it is incomplete.
 bool HengeRequests::parseNext(std::string_view bytes, size_t index, Sentence* sentence) {
   Request& request = requests_[index];
-  if (!parse(bytes, chunk_.connection->gate, &request, &operations_[index], sentence)) return false;
-  const Rights* rights = chunk_.connection->rights.get();
+  if (!parse(bytes, slice_.connection->gate, &request, &operations_[index], sentence)) return false;
+  const Rights* rights = slice_.connection->rights.get();
   if (rights == nullptr || request.kind == Request::Kind::BROKEN || request.kind == Request::Kind::REFUSED) return true;
   if (rights->admit(&operations_[index])) return true;
   request.kind = Request::Kind::REFUSED;
@@ -78,13 +78,13 @@ size_t HengeRequests::runOperations(size_t count) {
   if (count > 0) worker_.prepare(operations_.data(), count);
   noted_ = count > 1 && worker_.shared().isFollowed() ? noteTogether(count) : 0;
   for (size_t i = 0; i < count; i++) {
-    if (!chunk_.hasRoom()) {
-      chunk_.flags |= OutputFlag::MORE;
+    if (!slice_.hasRoom()) {
+      slice_.flags |= OutputFlag::MORE;
       return i;
     }
-    chunk_.budget.spendRequest(requests_[i].frameBytes);
+    slice_.budget.spendRequest(requests_[i].frameBytes);
     statuses_[i].reset();
-    if (chunk_.connection->forwarding.isOn) {
+    if (slice_.connection->forwarding.isOn) {
       if (!mayForward()) return i;
       if (forward(i)) continue;
       keySample_.add(&operations_[i], 1);  // a key is sampled only where it is run
@@ -92,7 +92,7 @@ size_t HengeRequests::runOperations(size_t count) {
     const bool isPeers = requests_[i].kind == Request::Kind::REPLICATE;
     if (isPeers && !runPeers(i)) return i;
     if (!isPeers) statuses_[i] = runOperation(i);
-    if (statuses_[i] == Status::BUSY && (chunk_.flags & OutputFlag::WAIT) != 0) return i;
+    if (statuses_[i] == Status::BUSY && (slice_.flags & OutputFlag::WAIT) != 0) return i;
     if (!isReport(operations_[i])) countRequest(operations_[i].opcode);
   }
   return count;
@@ -100,9 +100,9 @@ size_t HengeRequests::runOperations(size_t count) {
 
 // With the time that the frame has waited for its turn.
 uint64_t HengeRequests::tookNs(size_t index) const {
-  const Connection& connection = *chunk_.connection;
-  const uint64_t heldMs = frameEnds_[index] <= connection.heldBytes ? chunk_.nowMs - connection.heldSinceMs : 0;
-  return chunk_.clock() - chunk_.beganNs + heldMs * 1'000'000;
+  const Connection& connection = *slice_.connection;
+  const uint64_t heldMs = frameEnds_[index] <= connection.heldBytes ? slice_.nowMs - connection.heldSinceMs : 0;
+  return slice_.clock() - slice_.beganNs + heldMs * 1'000'000;
 }
 
 void HengeRequests::logOperations(size_t count) {
@@ -110,21 +110,21 @@ void HengeRequests::logOperations(size_t count) {
   if (!logger_.wants(took)) return;
   for (size_t i = 0; i < count; i++) {
     const std::optional<Status> status = statuses_[i];
-    if (status) logger_.log(*chunk_.connection, operations_[i], *status, took);
+    if (status) logger_.log(*slice_.connection, operations_[i], *status, took);
   }
 }
 
 // One note for the writes of a batch costs little more than the note of one. It waits no longer than any of them may.
 uint32_t HengeRequests::noteTogether(size_t count) {
-  static_assert(Chunk::BATCH <= 32, "a bit for each operation");
-  if (chunk_.connection->isRefusing() || chunk_.connection->forwarding.target != 0) return 0;
+  static_assert(TimeSlice::BATCH <= 32, "a bit for each operation");
+  if (slice_.connection->isRefusing() || slice_.connection->forwarding.target != 0) return 0;
   uint64_t waitMs = Leader::WAIT_MS;
   for (size_t i = 0; i < count; i++) {
     if (hasExpired(i)) return 0;
     if (requests_[i].deadlineMs > 0) waitMs = std::min<uint64_t>(waitMs, requests_[i].deadlineMs);
   }
   Asker asker;
-  asker.deadlineMs = chunk_.nowMs + waitMs;
+  asker.deadlineMs = slice_.nowMs + waitMs;
   return executor_.noteTogether(operations_.data(), count, asker, &note_);
 }
 
@@ -132,59 +132,59 @@ uint32_t HengeRequests::noteTogether(size_t count) {
 std::optional<Status> HengeRequests::runOperation(size_t index) {
   const Request& request = requests_[index];
   Operation& operation = operations_[index];
-  if (hasExpired(index) || chunk_.connection->isRefusing()) {
+  if (hasExpired(index) || slice_.connection->isRefusing()) {
     const Status refusal = hasExpired(index) ? Status::EXPIRED : Status::NOT_READY;
-    answer(request, refusal);
+    respond(request, refusal);
     return refusal;
   }
   const uint64_t waitMs = Leader::waitMsFor(request.deadlineMs);
   const Timed timed = traitsOf(operation.opcode).timed;
-  const Asker asker{&outboxes_, 0, chunk_.connection->number, request.id, chunk_.nowMs + waitMs, chunk_.beganNs, timed};
+  const Asker asker{&outboxes_, 0, slice_.connection->number, request.id, slice_.nowMs + waitMs, slice_.beganNs, timed};
   const uint64_t busyBefore = worker_.counters().busy;
-  Answer met;
-  char* const value = valuePlace(chunk_.out, operation);
-  const bool isAnswered = (noted_ >> index & 1) != 0 ? executor_.runNoted(note_, &operation, asker, value, &met)
+  OperationResult met;
+  char* const value = valuePlace(slice_.out, operation);
+  const bool isFinished = (noted_ >> index & 1) != 0 ? executor_.runNoted(note_, &operation, asker, value, &met)
                                                      : executor_.run(&operation, asker, value, &met);
   const bool isLength = traitsOf(operation.opcode).result == protocol::Result::LENGTH;
-  chunk_.budget.spendBytes(isLength ? static_cast<size_t>(met.number) : met.valueBytes);
-  if (met.status == Status::MOVED && chunk_.connection->forwarding.isOn) {
-    routes_.turn(operation.slot, routes_.self());
+  slice_.budget.spendBytes(isLength ? static_cast<size_t>(met.number) : met.valueBytes);
+  if (met.status == Status::MOVED && slice_.connection->forwarding.isOn) {
+    routes_.reroute(operation.slot, routes_.self());
     met.status = Status::NOT_READY;
   }
-  if (isAnswered && met.status == Status::BUSY && backPressure_.pause(*chunk_.connection, chunk_.nowMs)) {
-    chunk_.flags |= OutputFlag::WAIT;
+  if (isFinished && met.status == Status::BUSY && backPressure_.pause(*slice_.connection, slice_.nowMs)) {
+    slice_.flags |= OutputFlag::WAIT;
     return met.status;
   }
-  if (isAnswered) {
+  if (isFinished) {
     // The store has counted its own refusals. This one is for lack of room to wait for replicas.
     if (met.status == Status::BUSY && worker_.counters().busy == busyBefore) {
       worker_.counters().busy++;
-      met.status = backPressure_.refusalFor(*chunk_.connection);
+      met.status = backPressure_.refusalFor(*slice_.connection);
     }
-    chunk_.out += encodeAnswer(chunk_.out, request.id, operation, met);
+    slice_.out += encodeResponse(slice_.out, request.id, operation, met);
     return met.status;
   }
-  chunk_.ran[static_cast<size_t>(timed)]--;
+  slice_.ran[static_cast<size_t>(timed)]--;
   return std::nullopt;
 }
 
 // False: the client has too much under way, or too much to read.
 bool HengeRequests::mayForward() {
-  if (chunk_.connection->unsent.bytes() > Window::BYTES_MAX) chunk_.flags |= OutputFlag::MORE;
-  else if (!chunk_.connection->forwarding.hasRoom()) chunk_.flags |= OutputFlag::WAIT;
-  return chunk_.flags == 0;
+  if (slice_.connection->unsent.bytes() > Window::BYTES_MAX) slice_.flags |= OutputFlag::MORE;
+  else if (!slice_.connection->forwarding.hasRoom()) slice_.flags |= OutputFlag::WAIT;
+  return slice_.flags == 0;
 }
 
 // Sends a client's request to its target, or to the leader of its key. False: it is for this node.
 bool HengeRequests::forward(size_t index) {
   const Request& request = requests_[index];
   const Operation& operation = operations_[index];
-  Connection& connection = *chunk_.connection;
+  Connection& connection = *slice_.connection;
   const bool isKeyed = request.kind == Request::Kind::OPERATION;
   uint16_t node = connection.forwarding.target;
   if (node == 0) node = isKeyed ? routes_.leaderOf(operation.slot) : routes_.self();
   if (node == routes_.self() || hasExpired(index)) return false;
-  const uint64_t waitedMs = frameEnds_[index] <= connection.heldBytes ? chunk_.nowMs - connection.heldSinceMs : 0;
+  const uint64_t waitedMs = frameEnds_[index] <= connection.heldBytes ? slice_.nowMs - connection.heldSinceMs : 0;
   Relayed relayed;
   relayed.frame = bytes_.substr(frameEnds_[index] - request.frameBytes, request.frameBytes);
   relayed.flags = operation.flags;
@@ -196,46 +196,47 @@ bool HengeRequests::forward(size_t index) {
   relayed.hidesValue = isKeyed && operation.detail == Detail::ENCODING && !hasResult;
   relayed.node = node;
   relayed.slot = isKeyed ? operation.slot : uint16_t{0};
-  const Status status = forwarder_.relay(connection, relayed, chunk_.nowMs);
+  const Status status = forwarder_.relay(connection, relayed, slice_.nowMs);
   // A node that cannot be reached may have handed the slot over, and cannot say so.
-  if (status == Status::NOT_READY && connection.forwarding.target == 0 && node != 0) routes_.turn(relayed.slot, node);
-  if (status != Status::OK) answer(request, status);
+  if (status == Status::NOT_READY && connection.forwarding.target == 0 && node != 0)
+    routes_.reroute(relayed.slot, node);
+  if (status != Status::OK) respond(request, status);
   return true;
 }
 
 void HengeRequests::runTasks(const Request& request, std::string_view batch) {
-  const int32_t connection = chunk_.connection->number;
+  const int32_t connection = slice_.connection->number;
   const uint8_t level = std::min(static_cast<uint8_t>(request.extras[0]), WriteLevel::ALL);
   const redis::Origin origin{connection, request.id};
-  if (!runner_.run({batch, level, origin, chunk_.connection->longTasks, chunk_.spare}, &outcomes_)) return;
-  if (protocol::RESPONSE_HEADER_BYTES + outcomes_.size() <= chunk_.frameBytesMax) {
-    chunk_.out += encodeRecords(chunk_.out, request.id, Status::OK, outcomes_);
+  if (!runner_.run({batch, level, origin, slice_.connection->longTasks, slice_.spare}, &outcomes_)) return;
+  if (protocol::RESPONSE_HEADER_BYTES + outcomes_.size() <= slice_.frameBytesMax) {
+    slice_.out += encodeRecords(slice_.out, request.id, Status::OK, outcomes_);
     return;
   }
   appendOutcomes(outboxes_.of(connection), request.id, &outcomes_);
   std::string().swap(outcomes_);
-  chunk_.budget.spendStep();
+  slice_.budget.spendStep();
 }
 
 // Runs a parsed frame of another node. False: it must wait for its epoch (BEHIND), or for the next turn (MORE).
 bool HengeRequests::runPeers(size_t index) {
   const Request& request = requests_[index];
   Operation& operation = operations_[index];
-  if (chunk_.connection->node == 0) {
+  if (slice_.connection->node == 0) {
     refuse(request, "Only numbered nodes may send this");
     return true;
   }
   // Only items may exceed this node's own limit. The answers to other frames grow with them, and must fit the output.
   const bool hasItems = operation.opcode == Opcode::REPLICATE || operation.opcode == Opcode::ITEMS;
-  if (!hasItems && request.frameBytes > chunk_.frameBytesMax) {
+  if (!hasItems && request.frameBytes > slice_.frameBytesMax) {
     breakOff(request.id, Status::PROTOCOL_ERROR, "Only a frame with items may be this long");
     return true;
   }
-  const Follower::Ran ran = follower_.run(request, &operation, *chunk_.connection, &chunk_.out);
+  const Follower::Ran ran = follower_.run(request, &operation, *slice_.connection, &slice_.out);
   if (ran == Follower::Ran::BROKEN) breakOff(request.id, Status::PROTOCOL_ERROR, "This frame has an invalid record");
   if (ran == Follower::Ran::OUTDATED) breakOff(request.id, Status::BUSY, "This frame is older than forgotten clears");
-  if (ran == Follower::Ran::BEHIND) chunk_.flags |= OutputFlag::BEHIND;
-  if (ran == Follower::Ran::UNFINISHED) chunk_.flags |= OutputFlag::MORE;
+  if (ran == Follower::Ran::BEHIND) slice_.flags |= OutputFlag::BEHIND;
+  if (ran == Follower::Ran::UNFINISHED) slice_.flags |= OutputFlag::MORE;
   return ran != Follower::Ran::BEHIND && ran != Follower::Ran::UNFINISHED;
 }
 
@@ -244,15 +245,15 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
   const Request& request = requests_[index];
   const Operation& operation = operations_[index];
   const bool isWalk = request.kind == Request::Kind::WALK;
-  if (!chunk_.hasRoom()) {
-    chunk_.flags |= OutputFlag::MORE;
+  if (!slice_.hasRoom()) {
+    slice_.flags |= OutputFlag::MORE;
     return false;
   }
   // Tasks count their own work.
-  chunk_.budget.spendRequest(request.kind == Request::Kind::TASKS ? 0 : request.frameBytes);
+  slice_.budget.spendRequest(request.kind == Request::Kind::TASKS ? 0 : request.frameBytes);
   if (request.kind == Request::Kind::NODES) return runPeers(index);
   if (request.kind == Request::Kind::CHANNEL) return channels_.run(request, operation, hasExpired(index));
-  const bool isForwarding = chunk_.connection->forwarding.isOn;
+  const bool isForwarding = slice_.connection->forwarding.isOn;
   if (isForwarding && (isWalk || request.kind == Request::Kind::NOOP)) {
     if (!mayForward()) return false;
     if (forward(index)) return true;
@@ -263,15 +264,15 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
   } else if (request.kind == Request::Kind::REFUSED) {
     refuse(request, sentence.text);
   } else if (hasExpired(index)) {
-    answer(request, Status::EXPIRED);
-  } else if (chunk_.connection->isRefusing()) {
-    answer(request, Status::NOT_READY);
+    respond(request, Status::EXPIRED);
+  } else if (slice_.connection->isRefusing()) {
+    respond(request, Status::NOT_READY);
   } else if (request.kind == Request::Kind::TASKS) {
     runTasks(request, operation.value);
-  } else if (isForwarding && request.kind == Request::Kind::WATCH && !chunk_.connection->forwarding.mayWatch) {
+  } else if (isForwarding && request.kind == Request::Kind::WATCH && !slice_.connection->forwarding.mayWatch) {
     refuse(request, "A connection that forwards gets events only from a target, and with the feature FORWARD_WATCH");
   } else if (isWalk) {
-    chunk_.budget.spendStep();
+    slice_.budget.spendStep();
     countRequest(operation.opcode);
     runWalk(request, operation);
   } else if (request.kind == Request::Kind::CONTROL) {
@@ -279,18 +280,18 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
   } else if (request.kind == Request::Kind::WATCH) {
     runWatch(request, operation.value);
   } else {
-    answer(request, Status::OK);
+    respond(request, Status::OK);
   }
   return true;
 }
 
 void HengeRequests::runWatch(const Request& request, std::string_view prefixes) {
   constexpr std::string_view TOO_MANY = "Watch fewer or shorter prefixes, or the empty one";
-  Connection& connection = *chunk_.connection;
+  Connection& connection = *slice_.connection;
   if (connection.forwarding.isOn) {
-    const Status status = forwarder_.watch(connection, request.id, prefixes, chunk_.nowMs);
+    const Status status = forwarder_.watch(connection, request.id, prefixes, slice_.nowMs);
     if (status == Status::REFUSED) refuse(request, TOO_MANY);
-    else if (status != Status::OK) answer(request, status);
+    else if (status != Status::OK) respond(request, status);
     return;
   }
   uint64_t next = 0;
@@ -298,52 +299,52 @@ void HengeRequests::runWatch(const Request& request, std::string_view prefixes) 
   connection.prefixBytes = prefixes.size();
   // Other clients' answers can keep a forwarding connection too full for the frame that reports a loss.
   if (connection.gate.isForwarder && watchers_.hasLost(connection.number)) next++;
-  chunk_.out += encodeScan(chunk_.out, request.id, next, 0);
+  slice_.out += encodeScan(slice_.out, request.id, next, 0);
 }
 
 // Only the first step of a walk gets a line in the log.
 void HengeRequests::runWalk(const Request& request, const Operation& operation) {
   const std::string_view prefix = operation.key;
   const auto log = [&](Status status) {
-    const uint64_t took = chunk_.clock() - chunk_.beganNs;
+    const uint64_t took = slice_.clock() - slice_.beganNs;
     const bool isFirst = request.cursor == 0 && (operation.opcode == Opcode::SCAN || request.horizon == 0);
-    if (isFirst && logger_.wants(took)) logger_.log(*chunk_.connection, operation, status, took);
+    if (isFirst && logger_.wants(took)) logger_.log(*slice_.connection, operation, status, took);
   };
   if (operation.opcode == Opcode::SCAN) {
     // The response may pass through a member that stores only values of the usual size.
-    const size_t bytesMax = std::min(chunk_.frameBytesMax, frameBytesMax(worker_.view().valueBytesUsual));
-    KeyList list{keysPlace(chunk_.out), bytesMax - SCAN_OVERHEAD_BYTES, request.keysWanted};
+    const size_t bytesMax = std::min(slice_.frameBytesMax, frameBytesMax(worker_.view().valueBytesUsual));
+    KeyList list{keysPlace(slice_.out), bytesMax - SCAN_OVERHEAD_BYTES, request.keysWanted};
     const bool isForValues = (operation.flags & protocol::RequestFlag::FOR_VALUES) != 0;
     if (isForValues) list.valueBytesWanted = protocol::Limit::SCAN_VALUE_BYTES;
     list.marksWrapped = (operation.flags & protocol::RequestFlag::WANT_WRAPPER) != 0;
     const uint64_t next = worker_.walks().scan(request.cursor, prefix, &list);
-    chunk_.out += encodeScan(chunk_.out, request.id, next, list.bytes);
+    slice_.out += encodeScan(slice_.out, request.id, next, list.bytes);
     return log(Status::OK);
   }
   ClearStep step{request.cursor, request.horizon, 0};
   const uint64_t waitMs = request.deadlineMs > 0 ? request.deadlineMs : Leader::WAIT_MS;
-  const Asker asker{&outboxes_, 0, chunk_.connection->number, request.id, chunk_.nowMs + waitMs, chunk_.beganNs,
+  const Asker asker{&outboxes_, 0, slice_.connection->number, request.id, slice_.nowMs + waitMs, slice_.beganNs,
                     Timed::CLEAR};
   const auto level = std::min<uint8_t>(operation.flags & protocol::RequestFlag::LEVEL_MASK, WriteLevel::ALL);
   const std::optional<Status> status = runClearStep(executor_, scopeOf(operation), level, asker, &step);
-  if (!status) chunk_.ran[static_cast<size_t>(Timed::CLEAR)]--;
-  else if (*status != Status::OK) answer(request, *status);
-  else chunk_.out += encodeClear(chunk_.out, request.id, step);
+  if (!status) slice_.ran[static_cast<size_t>(Timed::CLEAR)]--;
+  else if (*status != Status::OK) respond(request, *status);
+  else slice_.out += encodeClear(slice_.out, request.id, step);
   if (status) log(*status);
 }
 
 void HengeRequests::queueControl(const Request& request, const Operation& operation) {
-  Connection& connection = *chunk_.connection;
+  Connection& connection = *slice_.connection;
   if (operation.opcode == Opcode::HEARTBEAT && connection.node != 0 && heartbeats_.hasBegun()) {
     if (!heartbeats_.receive(connection, request.id, request.extras, operation.key))
       refuse(request, "the heartbeat is malformed");
     return;
   }
-  if (!control_.hasRoomFor(connection)) return answer(request, Status::BUSY);
+  if (!control_.hasRoomFor(connection)) return respond(request, Status::BUSY);
   if (connection.node == 0 && operation.value.size() > ControlQueue::VALUE_BYTES_MAX) {
     if (operation.opcode != Opcode::OPERATE || operation.value.size() > ControlQueue::COMMAND_BYTES_MAX)
-      return answer(request, Status::TOO_LARGE);
-    if (!control_.hasFew()) return answer(request, Status::BUSY);
+      return respond(request, Status::TOO_LARGE);
+    if (!control_.hasFew()) return respond(request, Status::BUSY);
   }
   if (operation.opcode == Opcode::HELLO) {
     connection.name = operation.key.substr(0, sizeof RequestLine().client.bytes);
@@ -359,16 +360,16 @@ void HengeRequests::queueControl(const Request& request, const Operation& operat
 }
 
 void HengeRequests::breakOff(uint32_t requestId, Status status, std::string_view sentence) {
-  follower_.acknowledge(&chunk_.out);
-  chunk_.out += encodeSentence(chunk_.out, requestId, status, sentence);
-  chunk_.connection->state = State::BROKEN;
+  follower_.acknowledge(&slice_.out);
+  slice_.out += encodeSentence(slice_.out, requestId, status, sentence);
+  slice_.connection->state = State::BROKEN;
   if (status == Status::PROTOCOL_ERROR) worker_.counters().protocolErrors++;
 }
 
 bool HengeRequests::hasExpired(size_t index) const {
   const uint16_t deadlineMs = requests_[index].deadlineMs;
-  if (deadlineMs == 0 || frameEnds_[index] > chunk_.connection->heldBytes) return false;
-  return chunk_.nowMs - chunk_.connection->heldSinceMs >= deadlineMs;
+  if (deadlineMs == 0 || frameEnds_[index] > slice_.connection->heldBytes) return false;
+  return slice_.nowMs - slice_.connection->heldSinceMs >= deadlineMs;
 }
 
 }  // namespace henge

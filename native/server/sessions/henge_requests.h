@@ -14,8 +14,8 @@
 #include "../../commands/executor.h"
 #include "../../commands/key_sample.h"
 #include "../../commands/redis/task_runner.h"
-#include "../connections/chunk.h"
 #include "../connections/control_queue.h"
+#include "../connections/time_slice.h"
 #include "../connections/watchers.h"
 #include "../forwarding/forwarder.h"
 #include "back_pressure.h"
@@ -29,7 +29,7 @@ namespace henge {
 class HengeRequests {
  public:
   struct Parts {
-    Chunk& chunk;
+    TimeSlice& slice;
     Executor& executor;
     ControlQueue& control;
     Watchers& watchers;
@@ -45,7 +45,7 @@ class HengeRequests {
   };
 
   explicit HengeRequests(const Parts& parts)
-      : chunk_(parts.chunk), worker_(parts.executor.worker()), executor_(parts.executor), control_(parts.control),
+      : slice_(parts.slice), worker_(parts.executor.worker()), executor_(parts.executor), control_(parts.control),
         watchers_(parts.watchers), keySample_(parts.keySample), routes_(parts.routes), forwarder_(parts.forwarder),
         runner_(parts.runner), outboxes_(parts.outboxes), channels_(parts.channels), heartbeats_(parts.heartbeats),
         logger_(parts.logger), backPressure_(parts.backPressure), follower_(worker_) {}
@@ -72,19 +72,19 @@ class HengeRequests {
   void runWalk(const Request& request, const Operation& operation);
   void queueControl(const Request& request, const Operation& operation);
   bool hasExpired(size_t index) const;
-  void answer(const Request& request, protocol::Status status) {
+  void respond(const Request& request, protocol::Status status) {
     if (status == protocol::Status::BUSY) worker_.counters().busy++;
-    chunk_.out += encodeStatus(chunk_.out, request.id, status);
+    slice_.out += encodeStatus(slice_.out, request.id, status);
   }
   void refuse(const Request& request, std::string_view sentence) {
-    chunk_.out += encodeSentence(chunk_.out, request.id, protocol::Status::REFUSED, sentence);
+    slice_.out += encodeSentence(slice_.out, request.id, protocol::Status::REFUSED, sentence);
   }
   void countRequest(protocol::Opcode opcode) {
     worker_.counters().requests++;
-    chunk_.ran[static_cast<size_t>(traitsOf(opcode).timed)]++;
+    slice_.ran[static_cast<size_t>(traitsOf(opcode).timed)]++;
   }
 
-  Chunk& chunk_;
+  TimeSlice& slice_;
   Worker& worker_;
   Executor& executor_;
   ControlQueue& control_;
@@ -101,10 +101,10 @@ class HengeRequests {
   Follower follower_;
   std::string_view bytes_;  // given to run()
   std::string outcomes_;
-  std::array<Request, Chunk::BATCH> requests_;
-  std::array<Operation, Chunk::BATCH> operations_;
-  std::array<size_t, Chunk::BATCH> frameEnds_;  // the end of each frame in the bytes given to run()
-  std::array<std::optional<protocol::Status>, Chunk::BATCH> statuses_;  // of the operations that were answered here
+  std::array<Request, TimeSlice::BATCH> requests_;
+  std::array<Operation, TimeSlice::BATCH> operations_;
+  std::array<size_t, TimeSlice::BATCH> frameEnds_;  // the end of each frame in the bytes given to run()
+  std::array<std::optional<protocol::Status>, TimeSlice::BATCH> statuses_;  // of the operations that were answered here
   Note note_;           // for other regions, of the operations
   uint32_t noted_ = 0;  // that have their bits here
 };

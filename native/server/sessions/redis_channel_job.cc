@@ -28,7 +28,7 @@ bool RedisChannelJob::gather(Budget& budget) {
     isWaiting_ = !goOn(budget);
     if (isWaiting_ || budget.isSpent()) return false;
   }
-  isWaiting_ = unanswered_ > 0;
+  isWaiting_ = outstanding_ > 0;
   if (!isWaiting_) connection().redis->channelJob = nullptr;
   return !isWaiting_;
 }
@@ -107,7 +107,7 @@ void RedisChannelJob::beginSubscription() {
 
 void RedisChannelJob::beginPubSub() {
   const std::string_view subcommand = words_[1];
-  takeName(port_.chunk_.budget);
+  takeName(port_.slice_.budget);
   name_ = redis::lowercaseOf(subcommand);
   kind_ = name_ == "numpat" ? TopicKind::PATTERN : beginsWith(name_, "shard") ? TopicKind::SHARD : TopicKind::CHANNEL;
   step_ = name_ == "numsub" || name_ == "shardnumsub" ? Step::COUNT : Step::LIST;
@@ -135,7 +135,7 @@ bool RedisChannelJob::publish() {
   if (sent == Sent::NO) return false;
   if (sent == Sent::UNDER_WAY) {
     results().count(0);
-    unanswered_++;
+    outstanding_++;
   }
   step_ = Step::END;
   return true;
@@ -195,7 +195,7 @@ void RedisChannelJob::sync() {
 bool RedisChannelJob::admit() {
   const Channels::Admission admission = channels_.admit(connection());
   if (admission != Channels::Admission::CUT_OFF) return admission == Channels::Admission::YES;
-  if (unanswered_ > 0) return false;  // answers write into the result
+  if (outstanding_ > 0) return false;  // answers write into the result
   result.resize(resultAt_);
   results().error(RedisChannels::CUT_OFF);
   step_ = Step::END;
@@ -207,7 +207,7 @@ void RedisChannelJob::count(std::string_view name) {
   const uint64_t ticket = RedisChannels::JOB_TICKET | result.size();
   const std::optional<uint64_t> count = channels_.count(connection(), port_, ticket, kind_, name);
   results().count(count.value_or(0));
-  if (!count) unanswered_++;
+  if (!count) outstanding_++;
 }
 
 // Takes one bucket of the topics: lists its channels, or counts its patterns and prefixes. The walk begins again if the
@@ -246,10 +246,10 @@ void RedisChannelJob::end() {
   step_ = Step::NEXT;
 }
 
-void RedisChannelJob::hear(RedisState& conversation, uint64_t ticket, const ChannelResult& answer) {
+void RedisChannelJob::hear(RedisState& conversation, uint64_t ticket, const ChannelResult& response) {
   if (ticket != SYNC_TICKET) {
-    unanswered_--;
-    return fillIn(ticket, answer.count);
+    outstanding_--;
+    return fillIn(ticket, response.count);
   }
   isSyncing_ = false;
   // From here on, messages follow the confirmation. If it is in doubt and they go missing, a gap follows.

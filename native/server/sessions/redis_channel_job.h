@@ -18,7 +18,7 @@ class RedisChannelJob final : public redis::ChannelJob {
   bool isWaiting() const override { return isWaiting_; }
   size_t bytes() const override { return commands_.size() + result.size() + ends.size() * sizeof(size_t); }
   // Takes an answer of the cluster.
-  void hear(RedisState& conversation, uint64_t ticket, const ChannelResult& answer);
+  void hear(RedisState& conversation, uint64_t ticket, const ChannelResult& response);
 
  private:
   enum class Step : uint8_t { NEXT, PUBLISH, SUBSCRIBE, UNSUBSCRIBE, UNSUBSCRIBE_ALL, RESET, COUNT, LIST, SYNC, END };
@@ -30,8 +30,8 @@ class RedisChannelJob final : public redis::ChannelJob {
     size_t foundBefore = 0;  // among the topics of the kind before
   };
 
-  Connection& connection() { return *port_.chunk_.connection; }
-  redis::Results results() { return redis::Results(&result, &port_.chunk_.budget); }
+  Connection& connection() { return *port_.slice_.connection; }
+  redis::Results results() { return redis::Results(&result, &port_.slice_.budget); }
   bool goOn(Budget& budget);
   void begin();
   void beginSubscription();
@@ -54,7 +54,7 @@ class RedisChannelJob final : public redis::ChannelJob {
   redis::Client& client_;  // its later commands wait for this job
   const std::string commands_;
   std::string_view rest_;
-  size_t unanswered_ = 0;
+  size_t outstanding_ = 0;
   bool isWaiting_ = false;
 
   // --- of the running command ---

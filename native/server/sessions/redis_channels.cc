@@ -27,7 +27,7 @@ bool covers(const Rights* rights, const Topic& topic) {
 // HOT: no allocation.
 redis::Carrier::Sent RedisChannels::publish(uint64_t ticket, const redis::Words& words, std::string* result) {
   using Sent = redis::Carrier::Sent;
-  Connection& client = *chunk_.connection;
+  Connection& client = *slice_.connection;
   const Channels::Admission admission = channels_.admit(client);
   if (admission == Channels::Admission::WAIT) return Sent::NO;
   if (admission == Channels::Admission::CUT_OFF) {
@@ -104,7 +104,7 @@ void RedisChannels::reportOverflow(Connection& client) {
   reportGap(client);
 }
 
-void RedisChannels::answer(Connection& client, uint64_t ticket, const ChannelResult& result) {
+void RedisChannels::respond(Connection& client, uint64_t ticket, const ChannelResult& result) {
   RedisState& conversation = *client.redis;
   if ((ticket & JOB_TICKET) != 0) conversation.channelJob->hear(conversation, ticket & ~JOB_TICKET, result);
   else conversation.pipeline.hearCount(ticket, result.count);

@@ -12,7 +12,7 @@
 
 #include "../../commands/redis/broker.h"
 #include "../channels/channels.h"
-#include "../connections/chunk.h"
+#include "../connections/time_slice.h"
 
 namespace henge {
 
@@ -22,8 +22,9 @@ class RedisChannels final : public redis::Broker, public Audience {
   static constexpr uint64_t JOB_TICKET = uint64_t{1} << 62;
   static constexpr std::string_view CUT_OFF = "ERR This node reaches too few other nodes; the command was not applied";
 
-  RedisChannels(Channels& channels, Chunk& chunk, ConnectionTable& connections, Outboxes& outboxes, redis::Node& node)
-      : channels_(channels), chunk_(chunk), connections_(connections), outboxes_(outboxes), node_(node) {}
+  RedisChannels(Channels& channels, TimeSlice& slice, ConnectionTable& connections, Outboxes& outboxes,
+                redis::Node& node)
+      : channels_(channels), slice_(slice), connections_(connections), outboxes_(outboxes), node_(node) {}
 
   // Runs a PUBLISH or SPUBLISH of the running connection. DONE: *result has its result. NO: it must wait, and the
   // connection is resumed.
@@ -41,7 +42,7 @@ class RedisChannels final : public redis::Broker, public Audience {
   bool wants(Gap gap) const override { return gap == Gap::LOSS; }
   void reportGap(Connection& client) override;
   void reportOverflow(Connection& client) override;
-  void answer(Connection& client, uint64_t ticket, const ChannelResult& result) override;
+  void respond(Connection& client, uint64_t ticket, const ChannelResult& result) override;
 
  private:
   friend class RedisChannelJob;
@@ -54,7 +55,7 @@ class RedisChannels final : public redis::Broker, public Audience {
   std::string_view encode(const Delivery& delivery, uint8_t version);
 
   Channels& channels_;
-  Chunk& chunk_;
+  TimeSlice& slice_;
   ConnectionTable& connections_;
   Outboxes& outboxes_;
   redis::Node& node_;

@@ -45,7 +45,7 @@ std::string traceOf(const redis::Words& words) {
 
 // What the store's clock of another node shows at the beginning of this chunk.
 uint64_t clockMsOf(Worker& worker, uint16_t node) {
-  const uint64_t ownMs = worker.store().chunkMs();
+  const uint64_t ownMs = worker.store().cachedNowMs();
   return ownMs + (ownMs - worker.copies().peers.inOwnTime(ownMs, node));
 }
 
@@ -58,16 +58,16 @@ void requireLeaderIfWatching(RedisState& conversation) {
 
 RedisRequests::RedisRequests(const Parts& parts)
     : parts_(parts),
-      chunk_(parts.chunk),
+      slice_(parts.slice),
       worker_(parts.executor.worker()),
-      channels_(parts.channels, chunk_, parts.connections, parts.outboxes, node_),
+      channels_(parts.channels, slice_, parts.connections, parts.outboxes, node_),
       node_{worker_, parts.routes, channels_} {
-  node_.random = worker_.view().seed.first ^ worker_.store().place();
+  node_.random = worker_.view().seed.first ^ worker_.store().workerIndex();
 }
 
 bool RedisRequests::enableScripts(uint32_t limitMs) {
   if (!lua::loadLibrary()) return false;
-  if (scripts_ == nullptr) scripts_ = std::make_unique<redis::Scripts>(node_, chunk_.budget, limitMs);
+  if (scripts_ == nullptr) scripts_ = std::make_unique<redis::Scripts>(node_, slice_.budget, limitMs);
   node_.scripts = scripts_.get();
   parts_.runner.useScripts(node_.scripts);
   return true;
@@ -75,22 +75,22 @@ bool RedisRequests::enableScripts(uint32_t limitMs) {
 
 void RedisRequests::open(Connection& connection) {
   connection.state = Connection::State::OPEN;
-  connection.redis = std::make_unique<RedisState>(parts_.routes, chunk_.budget, writeCounts_);
-  connection.redis->client.id = ++node_.opened * PLACES_MAX + worker_.store().place();
+  connection.redis = std::make_unique<RedisState>(parts_.routes, slice_.budget, writeCounts_);
+  connection.redis->client.id = ++node_.opened * WORKER_INDEXES_MAX + worker_.store().workerIndex();
   connection.redis->client.isAuthenticated = !node_.settings.needsUser;
 }
 
 void RedisRequests::close(Connection& connection) { setTimer(connection, redis::Pipeline::NEVER_MS); }
 
 size_t RedisRequests::run(std::string_view bytes) {
-  Connection& connection = *chunk_.connection;
+  Connection& connection = *slice_.connection;
   RedisState& conversation = *connection.redis;
   // Messages that came while the client waited for no reply go first.
   if (!connection.outbox.isEmpty()) {
     conversation.replies.append(connection.outbox.view());
     connection.outbox.clear(0);
   }
-  if (connection.isFinished()) conversation.pipeline.noteClosed(chunk_.nowMs);
+  if (connection.isFinished()) conversation.pipeline.noteClosed(slice_.nowMs);
   size_t used = 0;
   while (advance(conversation)) {
     if (conversation.client.isClosing && conversation.isIdle()) {
@@ -98,9 +98,9 @@ size_t RedisRequests::run(std::string_view bytes) {
       connection.state = Connection::State::BROKEN;
     }
     if (conversation.client.isClosing || used == bytes.size()) break;
-    if (!conversation.accepts()) chunk_.flags |= OutputFlag::WAIT;
-    else if (!chunk_.hasRoom() || (used > 0 && chunk_.isSliceOver())) chunk_.flags |= OutputFlag::MORE;
-    const size_t taken = chunk_.flags == 0 ? take(conversation, bytes.substr(used)) : 0;
+    if (!conversation.accepts()) slice_.flags |= OutputFlag::WAIT;
+    else if (!slice_.hasRoom() || (used > 0 && slice_.isSliceOver())) slice_.flags |= OutputFlag::MORE;
+    const size_t taken = slice_.flags == 0 ? take(conversation, bytes.substr(used)) : 0;
     if (taken == 0) break;
     used += taken;
   }
@@ -110,14 +110,14 @@ size_t RedisRequests::run(std::string_view bytes) {
 
 // Sends the tasks that are due, and writes the replies that are ready. False: the chunk must end.
 bool RedisRequests::advance(RedisState& conversation) {
-  if (chunk_.connection->unsent.bytes() > Window::BYTES_MAX) chunk_.flags |= OutputFlag::MORE;
-  if (!conversation.isIdle() && chunk_.budget.isLow()) chunk_.flags |= OutputFlag::MORE;
-  while (chunk_.flags == 0 && !conversation.isIdle()) {
+  if (slice_.connection->unsent.bytes() > Window::BYTES_MAX) slice_.flags |= OutputFlag::MORE;
+  if (!conversation.isIdle() && slice_.budget.isLow()) slice_.flags |= OutputFlag::MORE;
+  while (slice_.flags == 0 && !conversation.isIdle()) {
     const bool hasEnded = !conversation.hasReplies() && pump(conversation);
     if (!flush(conversation) && !hasEnded) break;
-    if (!conversation.isIdle() && chunk_.isSliceOver()) chunk_.flags |= OutputFlag::MORE;
+    if (!conversation.isIdle() && slice_.isSliceOver()) slice_.flags |= OutputFlag::MORE;
   }
-  return chunk_.flags == 0;
+  return slice_.flags == 0;
 }
 
 // Degraded reads go first, so that new ones cannot take their budget. Returns as Pipeline::pump() does.
@@ -125,20 +125,20 @@ bool RedisRequests::pump(RedisState& conversation) {
   const redis::OpenDegradedReads& open = conversation.degraded;
   const uint32_t lastBefore = open.lastNumber;
   const bool hasEnded = !open.byNumber.empty() && degraded_.goOn();
-  return conversation.pipeline.pump(*this, chunk_.nowMs) || hasEnded || open.lastNumber != lastBefore;
+  return conversation.pipeline.pump(*this, slice_.nowMs) || hasEnded || open.lastNumber != lastBefore;
 }
 
 // True: it has written something.
 bool RedisRequests::flush(RedisState& conversation) {
   GrowingBuffer& replies = conversation.replies;
-  const auto room = static_cast<size_t>(chunk_.end - chunk_.out);
-  const uint64_t nowNs = chunk_.clock();
-  while (replies.size() <= room && encode(conversation, nowNs) && !chunk_.budget.isSpent()) continue;
+  const auto room = static_cast<size_t>(slice_.end - slice_.out);
+  const uint64_t nowNs = slice_.clock();
+  while (replies.size() <= room && encode(conversation, nowNs) && !slice_.budget.isSpent()) continue;
   if (replies.isEmpty()) return false;
-  const size_t bytes = replies.view().copy(chunk_.out, room);
-  chunk_.out += bytes;
+  const size_t bytes = replies.view().copy(slice_.out, room);
+  slice_.out += bytes;
   replies.consume(bytes);
-  if (conversation.hasReplies()) chunk_.flags |= OutputFlag::MORE;
+  if (conversation.hasReplies()) slice_.flags |= OutputFlag::MORE;
   return true;
 }
 
@@ -149,7 +149,7 @@ bool RedisRequests::encode(RedisState& conversation, uint64_t nowNs) {
   if (result.empty() && !conversation.pushes.isEmpty()) {
     const uint64_t next = conversation.pipeline.firstNumber();
     const size_t bytes = conversation.pushes.take(next, ENCODED_BYTES, &conversation.replies);
-    chunk_.budget.spendBytes(bytes);
+    slice_.budget.spendBytes(bytes);
     if (bytes > 0) return true;
   }
   if (result.empty()) {
@@ -160,9 +160,9 @@ bool RedisRequests::encode(RedisState& conversation, uint64_t nowNs) {
   }
   std::string_view rest = std::string_view(result).substr(conversation.encodedBytes);
   const std::string_view before = rest;
-  chunk_.budget.spendWords(
+  slice_.budget.spendWords(
       resp::appendParts(conversation.replies.bytes(), &rest, ENCODED_BYTES, conversation.resultVersion));
-  chunk_.budget.spendBytes(before.size() - rest.size());
+  slice_.budget.spendBytes(before.size() - rest.size());
   if (conversation.errors.wantsParts()) conversation.errors.take(before, before.size() - rest.size(), found);
   conversation.encodedBytes = rest.empty() ? 0 : result.size() - rest.size();
   if (rest.empty()) std::string().swap(result);
@@ -179,12 +179,12 @@ void RedisRequests::log(const redis::Pipeline::Trace& trace, std::string_view re
   const redis::Part first = redis::firstOf(result);
   const bool isQueued = first.kind == redis::Part::Kind::STATUS && first.bytes == "QUEUED";
   const std::string_view outcome = isQueued ? "queued" : resultName(command, first.kind);
-  parts_.logger.log(*chunk_.connection, {command, key, keyBytes, outcome}, nowNs - trace.beganNs);
+  parts_.logger.log(*slice_.connection, {command, key, keyBytes, outcome}, nowNs - trace.beganNs);
 }
 
 void RedisRequests::noteError(std::string_view command, std::string_view error) {
-  Connection& connection = *chunk_.connection;
-  chunk_.budget.spendRequest(0);
+  Connection& connection = *slice_.connection;
+  slice_.budget.spendRequest(0);
   const std::string client = redis::labelOf(connection.redis->client);
   redis::noteRefusal(worker_, command, error, client, parts_.logger.address(connection));
 }
@@ -199,7 +199,7 @@ size_t RedisRequests::take(RedisState& conversation, std::string_view bytes) {
     std::exchange(conversation.large, {});
     conversation.oversized.reset();
     worker_.counters().protocolErrors++;
-    refuse(*chunk_.connection, first.error);
+    refuse(*slice_.connection, first.error);
     return bytes.size();
   }
   if (first.kind != Kind::COMMAND && first.kind != Kind::LINE) return first.bytes;
@@ -209,7 +209,7 @@ size_t RedisRequests::take(RedisState& conversation, std::string_view bytes) {
   size_t count = 1;
   size_t operations = 0;
   commands_[0].end = first.bytes;
-  while (readOperation(client, count - 1) && ++operations < Chunk::BATCH && first.kind == Kind::COMMAND) {
+  while (readOperation(client, count - 1) && ++operations < TimeSlice::BATCH && first.kind == Kind::COMMAND) {
     const size_t at = commands_[count - 1].end;
     const resp::Parsed next = parse(conversation, bytes.substr(at), count);
     if (next.kind != Kind::COMMAND) break;
@@ -217,13 +217,13 @@ size_t RedisRequests::take(RedisState& conversation, std::string_view bytes) {
   }
   const bool mayBypass = conversation.isIdle() && !conversation.pipeline.isGivenUp();
   size_t done = operations > 0 && mayBypass ? runLeading(operations, client.version) : 0;
-  for (; done < count && conversation.accepts() && chunk_.hasRoom(); done++) {
-    chunk_.budget.spendRequest(commands_[done].end - (done == 0 ? 0 : commands_[done - 1].end));
+  for (; done < count && conversation.accepts() && slice_.hasRoom(); done++) {
+    slice_.budget.spendRequest(commands_[done].end - (done == 0 ? 0 : commands_[done - 1].end));
     if (done < operations) planOperation(conversation, done);
     else plan(conversation, commands_[done].words);
   }
   node_.commands += done;
-  chunk_.connection->requests += done;
+  slice_.connection->requests += done;
   return commands_[done - 1].end;
 }
 
@@ -231,7 +231,7 @@ size_t RedisRequests::take(RedisState& conversation, std::string_view bytes) {
 // other command at once. Returns the bytes that it used.
 size_t RedisRequests::takeOversized(RedisState& conversation, const resp::Parsed& part) {
   std::unique_ptr<redis::OversizedSet>& oversized = conversation.oversized;
-  chunk_.budget.spendWords(conversation.large.words().size() + commands_[0].words.size());
+  slice_.budget.spendWords(conversation.large.words().size() + commands_[0].words.size());
   if (part.kind == Kind::TOO_LARGE) {
     oversized = std::make_unique<redis::OversizedSet>(part.error);
     oversized->add(conversation.large.words());
@@ -251,13 +251,13 @@ size_t RedisRequests::takeOversized(RedisState& conversation, const resp::Parsed
 size_t RedisRequests::takePart(RedisState& conversation, const resp::Parsed& part) {
   const redis::Words& words = commands_[0].words;
   conversation.large.add(words, static_cast<size_t>(conversation.progress.wordsLeft));
-  chunk_.budget.spendRequest(part.bytes);
-  chunk_.budget.spendWords(words.size());
+  slice_.budget.spendRequest(part.bytes);
+  slice_.budget.spendWords(words.size());
   if (part.kind == Kind::PART) return part.bytes;
   resp::LargeCommand whole = std::exchange(conversation.large, {});
   plan(conversation, whole.words(), whole.packed());
   node_.commands++;
-  chunk_.connection->requests++;
+  slice_.connection->requests++;
   return part.bytes;
 }
 
@@ -287,15 +287,15 @@ size_t RedisRequests::runLeading(size_t operations, uint8_t version) {
   while (led < operations && worker_.store().leads(parts_.routes.slotOfKey(operations_[led].key))) led++;
   worker_.prepare(operations_.data(), led);
   size_t done = 0;
-  while (done < led && chunk_.hasRoom() && runDirectly(done, version)) done++;
+  while (done < led && slice_.hasRoom() && runDirectly(done, version)) done++;
   parts_.keySample.add(operations_.data(), done);
   wereAllLed_ = done == operations;
-  const uint64_t tookNs = chunk_.clock() - chunk_.beganNs;
+  const uint64_t tookNs = slice_.clock() - slice_.beganNs;
   if (!parts_.logger.wants(tookNs)) return done;
   for (size_t i = 0; i < done; i++) {
     const std::string command = redis::lowercaseOf(commands_[i].words[0]);
     const std::string_view key = operations_[i].key;
-    parts_.logger.log(*chunk_.connection, {command, key, key.size(), resultName(command, results_[i])}, tookNs);
+    parts_.logger.log(*slice_.connection, {command, key, key.size(), resultName(command, results_[i])}, tookNs);
   }
   return done;
 }
@@ -305,18 +305,18 @@ bool RedisRequests::runDirectly(size_t index, uint8_t version) {
   Operation& operation = operations_[index];
   const bool waits = isWrite(operation.opcode) && node_.settings.level != WriteLevel::ONE;
   if (waits || !worker_.store().leads(operation.slot) || worker_.shared().crosses(operation)) return false;
-  char* const value = chunk_.out + resp::PART_HEAD_BYTES;
-  Answer answer;
-  parts_.executor.run(&operation, {}, value, &answer);
+  char* const value = slice_.out + resp::PART_HEAD_BYTES;
+  OperationResult executed;
+  parts_.executor.run(&operation, {}, value, &executed);
   redis::Digits digits;
   const std::optional<redis::Part> result =
-      redis::resultOf(operation, answer, {value, answer.valueBytes}, worker_.view(), &digits);
+      redis::resultOf(operation, executed, {value, executed.valueBytes}, worker_.view(), &digits);
   if (!result) return false;
   results_[index] = result->kind;
-  chunk_.budget.spendRequest(operation.key.size() + operation.value.size() + answer.valueBytes);
-  chunk_.out = resp::encodePart(chunk_.out, *result, version);
+  slice_.budget.spendRequest(operation.key.size() + operation.value.size() + executed.valueBytes);
+  slice_.out = resp::encodePart(slice_.out, *result, version);
   worker_.counters().requests++;
-  chunk_.ran[static_cast<size_t>(traitsOf(operation.opcode).timed)]++;
+  slice_.ran[static_cast<size_t>(traitsOf(operation.opcode).timed)]++;
   return true;
 }
 
@@ -324,25 +324,25 @@ bool RedisRequests::runDirectly(size_t index, uint8_t version) {
 void RedisRequests::planOperation(RedisState& conversation, size_t index) {
   redis::Words& words = commands_[index].words;
   words[1] = operations_[index].key;
-  chunk_.budget.spendWords(words.size());
+  slice_.budget.spendWords(words.size());
   redis::Task task;
   task.slot = parts_.routes.slotOfKey(words[1]);
   // The pipeline looks for the slot's leader when it has all commands of the chunk.
   __builtin_prefetch(&worker_.view().slots[task.slot]);
-  __builtin_prefetch(&worker_.view().row(task.slot));
+  __builtin_prefetch(&worker_.view().replicaSet(task.slot));
   task.isWrite = isWrite(operations_[index].opcode);
   redis::appendWords(&task.commands, words);
   conversation.pipeline.addTask(std::move(task), conversation.client.version);
   requireLeaderIfWatching(conversation);
-  conversation.pipeline.lastTrace().beganNs = chunk_.beganNs;
+  conversation.pipeline.lastTrace().beganNs = slice_.beganNs;
 }
 
 void RedisRequests::plan(RedisState& conversation, const redis::Words& words, std::string* packed) {
   redis::Client& client = conversation.client;
-  chunk_.budget.spendWords(words.size());
+  slice_.budget.spendWords(words.size());
   if (publishDirectly(conversation, words)) return;
   // Planning may take the memory of the words.
-  redis::Pipeline::Trace trace{chunk_.beganNs, traceOf(words)};
+  redis::Pipeline::Trace trace{slice_.beganNs, traceOf(words)};
   redis::Plan plan = redis::planFor(client, node_, words, packed);
   if (!client.login) {
     conversation.pipeline.add(std::move(plan), client.version);
@@ -350,7 +350,7 @@ void RedisRequests::plan(RedisState& conversation, const redis::Words& words, st
     if (client.isAuthenticated) conversation.pipeline.lastTrace() = std::move(trace);
     return;
   }
-  Connection& connection = *chunk_.connection;
+  Connection& connection = *slice_.connection;
   parts_.control.add(connection, {connection.number, 0, 0, protocol::Opcode::LOGIN, "", client.login->user,
                                   std::exchange(client.login->password, {})});
 }
@@ -365,7 +365,7 @@ bool RedisRequests::publishDirectly(RedisState& conversation, const redis::Words
   const Sent sent = channels_.publish(pipeline.nextNumber(), words, &result);
   if (sent == Sent::NO) return false;
   if (sent == Sent::UNDER_WAY) pipeline.addPublished(client.version);
-  else if (conversation.isIdle()) chunk_.out = resp::encodePart(chunk_.out, redis::firstOf(result), client.version);
+  else if (conversation.isIdle()) slice_.out = resp::encodePart(slice_.out, redis::firstOf(result), client.version);
   else pipeline.add({std::move(result), std::nullopt, nullptr}, client.version);
   return true;
 }
@@ -376,14 +376,14 @@ redis::Carrier::Sent RedisRequests::publish(uint64_t ticket, std::string_view co
 }
 
 redis::Carrier::Sent RedisRequests::carry(redis::Batch* batch, std::string* outcomes) {
-  const int32_t client = chunk_.connection->number;
+  const int32_t client = slice_.connection->number;
   const uint8_t level = node_.settings.level;
   if (batch->node != parts_.routes.self()) {
     if (batch->writes > 0) batch->sentAt = {parts_.routes.epoch(), clockMsOf(worker_, batch->node) << 16, 0};
-    return parts_.forwarder.sendTasks(client, *batch, level, chunk_.nowMs) ? Sent::UNDER_WAY : Sent::NO;
+    return parts_.forwarder.sendTasks(client, *batch, level, slice_.nowMs) ? Sent::UNDER_WAY : Sent::NO;
   }
   std::string* const tasks = &batch->bytes;
-  const redis::TaskRunner::Batch own{*tasks, level, {client, batch->ticket}, chunk_.connection->longTasks, tasks};
+  const redis::TaskRunner::Batch own{*tasks, level, {client, batch->ticket}, slice_.connection->longTasks, tasks};
   return parts_.runner.run(own, outcomes) ? Sent::DONE : Sent::UNDER_WAY;
 }
 
@@ -391,7 +391,7 @@ void RedisRequests::hear(int32_t number, uint64_t ticket, protocol::Status statu
                          std::string* spare) {
   Connection* connection = parts_.connections.find(number);
   if (connection == nullptr) return;
-  connection->redis->pipeline.hear(ticket, status, outcomes, spare, chunk_.nowMs);
+  connection->redis->pipeline.hear(ticket, status, outcomes, spare, slice_.nowMs);
   parts_.connections.count(*connection);
   parts_.connections.resume(*connection);
 }

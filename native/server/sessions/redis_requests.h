@@ -11,10 +11,10 @@
 #include <array>
 #include <set>
 
-#include "../../commands/redis/task_runner.h"
 #include "../../commands/redis/scripts/scripts.h"
-#include "../connections/chunk.h"
+#include "../../commands/redis/task_runner.h"
 #include "../connections/control_queue.h"
+#include "../connections/time_slice.h"
 #include "../forwarding/forwarder.h"
 #include "degraded_reads.h"
 #include "redis_channels.h"
@@ -25,7 +25,7 @@ namespace henge {
 class RedisRequests final : private redis::Carrier {
  public:
   struct Parts {
-    Chunk& chunk;
+    TimeSlice& slice;
     ConnectionTable& connections;
     Executor& executor;
     Routes& routes;
@@ -97,17 +97,17 @@ class RedisRequests final : private redis::Carrier {
   void setTimer(Connection& connection, uint64_t dueMs);
 
   const Parts parts_;
-  Chunk& chunk_;
+  TimeSlice& slice_;
   Worker& worker_;
   redis::WriteCounts writeCounts_;
-  DegradedReads degraded_{chunk_, parts_.executor, parts_.routes, parts_.runner, parts_.forwarder};
+  DegradedReads degraded_{slice_, parts_.executor, parts_.routes, parts_.runner, parts_.forwarder};
   RedisChannels channels_;
   redis::Node node_;
   std::unique_ptr<redis::Scripts> scripts_;
   std::set<std::pair<uint64_t, int32_t>> timers_;
-  std::array<Command, Chunk::BATCH> commands_;
-  std::array<Operation, Chunk::BATCH> operations_;
-  std::array<redis::Part::Kind, Chunk::BATCH> results_;  // of the operations that ran directly
+  std::array<Command, TimeSlice::BATCH> commands_;
+  std::array<Operation, TimeSlice::BATCH> operations_;
+  std::array<redis::Part::Kind, TimeSlice::BATCH> results_;  // of the operations that ran directly
   bool wereAllLed_ = true;  // the operations of the last batch, by this node
   std::string unquoted_;
   redis::Words published_;

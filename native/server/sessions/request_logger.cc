@@ -34,7 +34,7 @@ void RequestLogger::log(Connection& connection, const Operation& operation, Stat
 void RequestLogger::log(Connection& connection, const Ended& request, uint64_t tookNs) {
   const size_t skipped = hasDatabasePrefix(request.key) ? DATABASE_PREFIX_BYTES : 0;
   const std::string_view key = request.key.substr(skipped);
-  const uint64_t nowMs = store_.chunkMs();
+  const uint64_t nowMs = store_.cachedNowMs();
   const bool isMonitored = filters_.isMonitored(nowMs) && filters_.isMonitored(key, nowMs);
   if (!isMonitored && !isSlow(tookNs)) return;
   RequestLine line = {};

@@ -21,10 +21,10 @@ class RequestLogger {
   explicit RequestLogger(Store& store)
       : store_(store),
         filters_(store.side().header().requests),
-        rings_(store.side().notebook(store.place()).requests) {}
+        rings_(store.side().notebook(store.workerIndex()).requests) {}
 
   // HOT: once for each batch of requests.
-  bool wants(uint64_t tookNs) const { return isSlow(tookNs) || filters_.isMonitored(store_.chunkMs()); }
+  bool wants(uint64_t tookNs) const { return isSlow(tookNs) || filters_.isMonitored(store_.cachedNowMs()); }
   void log(Connection& connection, const Ended& request, uint64_t tookNs);
   void log(Connection& connection, const Operation& operation, protocol::Status status, uint64_t tookNs);
   const std::string& address(Connection& connection) const;

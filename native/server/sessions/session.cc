@@ -41,8 +41,8 @@ Input inputAfter(uint32_t flags) {
 }  // namespace
 
 Session::Session(Worker& worker, uint32_t valueBytesMax, Clock clock)
-    : worker_(worker), chunk_(std::move(clock), frameBytesMax(valueBytesMax)) {
-  outboxes_.onAnswer = [this](const Asker& asker, const Operation& operation, Status status) {
+    : worker_(worker), slice_(std::move(clock), frameBytesMax(valueBytesMax)) {
+  outboxes_.onResponse = [this](const Asker& asker, const Operation& operation, Status status) {
     const uint64_t tookNs = executor_.nowNs() - std::min(executor_.nowNs(), asker.beganNs);
     Connection* connection = logger_.wants(tookNs) ? connections_.find(asker.connection) : nullptr;
     if (connection != nullptr) logger_.log(*connection, operation, status, tookNs);
@@ -57,7 +57,7 @@ void Session::greet(int32_t number, uint8_t role, uint16_t node, std::shared_ptr
   connection->state = State::OPEN;
   connection->gate.expects = Gate::Expects::REQUESTS;
   connection->gate.isPeer = role == protocol::Role::PEER;
-  connection->gate.frameBytesMax = connection->gate.isPeer ? peerFrameBytesMax() : chunk_.frameBytesMax;
+  connection->gate.frameBytesMax = connection->gate.isPeer ? peerFrameBytesMax() : slice_.frameBytesMax;
   connection->gate.isForwarder = role == protocol::Role::FORWARDER;
   if (connection->gate.isForwarder) connection->gate.frameBytesMax = FORWARDED_BYTES_MAX;
   connection->marksHeard = worker_.store().clears().newest();
@@ -71,7 +71,7 @@ void Session::disconnect(int32_t number) {
   leader().linkDown(number);
   heartbeats_.disconnect(number);
   if (connection->isLink()) {
-    chunk_.nowMs = chunk_.clock() / NANOSECONDS_PER_MS;
+    slice_.nowMs = slice_.clock() / NANOSECONDS_PER_MS;
     forwarder_.down(number);
   }
   if (connection->redis != nullptr) redis_.close(*connection);
@@ -133,10 +133,10 @@ void Session::relay(int32_t number, std::string_view frame) {
   if (connection == nullptr || frame.size() < protocol::REQUEST_HEADER_BYTES) return;
   const Relayed request{frame, 0, 0, false, false, connection->forwarding.target, 0};
   const Status status = connection->forwarding.hasRoom()
-                            ? forwarder_.relay(*connection, request, chunk_.clock() / NANOSECONDS_PER_MS)
+                            ? forwarder_.relay(*connection, request, slice_.clock() / NANOSECONDS_PER_MS)
                             : Status::BUSY;
   if (status != Status::OK)
-    appendAnswer(outboxes_.of(number), load<uint32_t>(frame.data() + ID_AT), {}, answerOf(status), {});
+    appendResponse(outboxes_.of(number), load<uint32_t>(frame.data() + ID_AT), {}, resultWith(status), {});
 }
 
 void Session::endBatch(const redis::Origin& origin, std::string* outcomes) {
@@ -164,22 +164,22 @@ void Session::sendOwed(const std::function<void(int32_t, std::string_view)>& sen
 }
 
 void Session::tellWatchers(const Watchers::Send& send) {
-  const uint64_t nowNs = chunk_.clock();
-  chunk_.budget.beginTurn(nowNs);
-  watchers_.tell(nowNs, chunk_.budget, send);
-  forwarder_.tellWatchers(nowNs, chunk_.budget, send);
+  const uint64_t nowNs = slice_.clock();
+  slice_.budget.beginQuantum(nowNs);
+  watchers_.tell(nowNs, slice_.budget, send);
+  forwarder_.tellWatchers(nowNs, slice_.budget, send);
 }
 
 void Session::tick() {
   worker_.tick();
-  const uint64_t nowNs = chunk_.clock();
-  chunk_.nowMs = nowNs / NANOSECONDS_PER_MS;
+  const uint64_t nowNs = slice_.clock();
+  slice_.nowMs = nowNs / NANOSECONDS_PER_MS;
   executor_.look(nowNs);
   executor_.notes().tick();
   watchers_.tick();
   outboxes_.trim();
-  forwarder_.tick(chunk_.nowMs);
-  for (const int32_t number : forwarder_.silent(chunk_.nowMs)) {
+  forwarder_.tick(slice_.nowMs);
+  for (const int32_t number : forwarder_.silent(slice_.nowMs)) {
     Connection& connection = *connections_.find(number);
     connection.state = State::BROKEN;
     connections_.resume(connection);
@@ -188,54 +188,54 @@ void Session::tick() {
 
 Outcome Session::execute(int32_t number, std::string_view input, Output output) {
   assert(output.bytes >= outputBytesMin());
-  chunk_.connection = connections_.find(number);
-  assert(chunk_.connection != nullptr);
-  chunk_.beganNs = chunk_.clock();
-  chunk_.ran.fill(0);
+  slice_.connection = connections_.find(number);
+  assert(slice_.connection != nullptr);
+  slice_.beganNs = slice_.clock();
+  slice_.ran.fill(0);
   worker_.counters().bytesIn += input.size();
-  chunk_.out = output.at;
-  chunk_.end = output.at + output.bytes - LAST_WORDS_BYTES;
-  chunk_.flags = 0;
-  chunk_.budget.beginTurn(chunk_.beganNs);
-  chunk_.nowMs = chunk_.beganNs / NANOSECONDS_PER_MS;
-  if (chunk_.connection->state == State::GREETING) chunk_.connection->gate.frameBytesMax = helloFrameBytesMax();
+  slice_.out = output.at;
+  slice_.end = output.at + output.bytes - LAST_WORDS_BYTES;
+  slice_.flags = 0;
+  slice_.budget.beginQuantum(slice_.beganNs);
+  slice_.nowMs = slice_.beganNs / NANOSECONDS_PER_MS;
+  if (slice_.connection->state == State::GREETING) slice_.connection->gate.frameBytesMax = helloFrameBytesMax();
 
-  worker_.beginChunk();
-  executor_.look(chunk_.beganNs);
-  const bool hadLongTask = !chunk_.connection->longTasks.empty();
+  worker_.beginTimeSlice();
+  executor_.look(slice_.beganNs);
+  const bool hadLongTask = !slice_.connection->longTasks.empty();
   // A Redis client's further commands wait for its long task. Another node's tasks are those of many clients.
-  if (hadLongTask && chunk_.connection->redis != nullptr) chunk_.flags |= OutputFlag::MORE;
-  if (!chunk_.connection->backlog.isEmpty()) input = runBacklog(input);
-  if (chunk_.connection->backlog.isEmpty() && chunk_.mayGoOn()) input.remove_prefix(run(input));
-  follower().acknowledge(&chunk_.out);
+  if (hadLongTask && slice_.connection->redis != nullptr) slice_.flags |= OutputFlag::MORE;
+  if (!slice_.connection->backlog.isEmpty()) input = runBacklog(input);
+  if (slice_.connection->backlog.isEmpty() && slice_.mayGoOn()) input.remove_prefix(run(input));
+  follower().acknowledge(&slice_.out);
   keep(input);
-  chunk_.connection->input = inputAfter(chunk_.flags);
-  if (hadLongTask && chunk_.connection->mayRun()) runLongTask();
-  if (!chunk_.connection->longTasks.empty()) chunk_.flags |= OutputFlag::MORE;
+  slice_.connection->input = inputAfter(slice_.flags);
+  if (hadLongTask && slice_.connection->mayRun()) runLongTask();
+  if (!slice_.connection->longTasks.empty()) slice_.flags |= OutputFlag::MORE;
 
-  uint32_t epochAhead = (chunk_.flags & OutputFlag::BEHIND) != 0 ? follower().epochAhead() : 0;
-  if (chunk_.connection->state == State::LINK) epochAhead = leader().takeEpochAhead();
-  if (epochAhead != 0) chunk_.flags |= OutputFlag::BEHIND;
-  if (chunk_.connection->state == State::BROKEN) chunk_.flags |= OutputFlag::CLOSE;
-  const auto outputBytes = static_cast<size_t>(chunk_.out - output.at);
+  uint32_t epochAhead = (slice_.flags & OutputFlag::BEHIND) != 0 ? follower().epochAhead() : 0;
+  if (slice_.connection->state == State::LINK) epochAhead = leader().takeEpochAhead();
+  if (epochAhead != 0) slice_.flags |= OutputFlag::BEHIND;
+  if (slice_.connection->state == State::BROKEN) slice_.flags |= OutputFlag::CLOSE;
+  const auto outputBytes = static_cast<size_t>(slice_.out - output.at);
   worker_.counters().bytesOut += outputBytes;
-  return {outputBytes, chunk_.flags, epochAhead};
+  return {outputBytes, slice_.flags, epochAhead};
 }
 
 size_t Session::run(std::string_view bytes) {
-  const Connection& connection = *chunk_.connection;
+  const Connection& connection = *slice_.connection;
   if (connection.state == State::LINK || connection.state == State::FORWARDING) return runReplies(bytes);
   if (connection.state == State::FEED) return runFeed(bytes);
   return connection.redis == nullptr ? henge_.run(bytes) : redis_.run(bytes);
 }
 
 void Session::runLongTask() {
-  Connection& connection = *chunk_.connection;
+  Connection& connection = *slice_.connection;
   redis::LongTask& task = connection.longTasks.front();
   const bool hasEnded = connection.isRefusing() || (mayGrow(connection) && runner_.goOn(task));
   if (connection.isRefusing()) runner_.giveUp(task);
   // Even a turn that only waits is a slow one, so that it comes once a round.
-  if (!chunk_.budget.isLow()) chunk_.budget.spendStep();
+  if (!slice_.budget.isLow()) slice_.budget.spendStep();
   if (!hasEnded && !mayGrow(connection)) task.putAside();
   if (!hasEnded) return;
   connection.longTasks.pop_front();
@@ -259,15 +259,15 @@ bool Session::mayGrow(Connection& connection) {
 // Runs the connection's backlog. An incomplete frame gets only the bytes that it lacks, so that the rest of the input
 // is run without being copied. Returns the rest.
 std::string_view Session::runBacklog(std::string_view input) {
-  GrowingBuffer& backlog = chunk_.connection->backlog;
-  while (chunk_.mayGoOn()) {
-    chunk_.spare = backlog.bytes();
+  GrowingBuffer& backlog = slice_.connection->backlog;
+  while (slice_.mayGoOn()) {
+    slice_.spare = backlog.bytes();
     const size_t used = run(backlog.view());
-    chunk_.spare = nullptr;
+    slice_.spare = nullptr;
     backlog.consume(used);
-    chunk_.connection->heldBytes -= std::min(used, chunk_.connection->heldBytes);
-    if (!chunk_.mayGoOn() || backlog.isEmpty() || input.empty()) break;
-    const bool isFramed = chunk_.connection->redis == nullptr;
+    slice_.connection->heldBytes -= std::min(used, slice_.connection->heldBytes);
+    if (!slice_.mayGoOn() || backlog.isEmpty() || input.empty()) break;
+    const bool isFramed = slice_.connection->redis == nullptr;
     const size_t taken = isFramed ? std::min(missingBytes(backlog.view()), input.size()) : input.size();
     backlog.append(input.substr(0, taken));
     input.remove_prefix(taken);
@@ -278,19 +278,19 @@ std::string_view Session::runBacklog(std::string_view input) {
 // Takes in the answers at the beginning of `bytes`, which came on a link or a forwarding connection; returns their
 // length.
 size_t Session::runReplies(std::string_view bytes) {
-  Connection& connection = *chunk_.connection;
+  Connection& connection = *slice_.connection;
   const bool isLink = connection.state == State::LINK;
-  if (!isLink && !bytes.empty()) forwarder_.noteBytes(connection.number, chunk_.nowMs);
+  if (!isLink && !bytes.empty()) forwarder_.noteBytes(connection.number, slice_.nowMs);
   size_t used = 0;
   Reply reply;
-  while (chunk_.mayGoOn()) {
+  while (slice_.mayGoOn()) {
     const bool isPossible = parseReply(bytes.substr(used), isLink ? peerFrameBytesMax() : FORWARDED_BYTES_MAX, &reply);
     if (isPossible && reply.frameBytes == 0) break;
     const std::string_view frame = bytes.substr(used, reply.frameBytes);
     used += reply.frameBytes;
     const int32_t number = connection.number;
     if (isPossible && isLink && heartbeats_.hear(number, reply)) continue;
-    if (isPossible && (isLink ? leader().hear(number, reply) : forwarder_.hear(number, reply, frame, chunk_.nowMs)))
+    if (isPossible && (isLink ? leader().hear(number, reply) : forwarder_.hear(number, reply, frame, slice_.nowMs)))
       continue;
     connection.state = State::BROKEN;
     const bool isFarewell = isPossible && !isLink && (reply.hints & protocol::Hint::FAREWELL) != 0;
@@ -300,15 +300,15 @@ size_t Session::runReplies(std::string_view bytes) {
 }
 
 size_t Session::runFeed(std::string_view bytes) {
-  Connection& connection = *chunk_.connection;
+  Connection& connection = *slice_.connection;
   if (!bytes.empty()) channels_.noteBytes(connection.number);
   size_t used = 0;
   FeedFrame frame;
-  for (size_t frameBytes = 0; chunk_.mayGoOn(); used += frameBytes) {
+  for (size_t frameBytes = 0; slice_.mayGoOn(); used += frameBytes) {
     const bool isValid = parseFeedFrame(bytes.substr(used), &frame, &frameBytes);
     if (isValid && frameBytes == 0) break;
-    if (chunk_.budget.isLow()) {
-      chunk_.flags |= OutputFlag::MORE;
+    if (slice_.budget.isLow()) {
+      slice_.flags |= OutputFlag::MORE;
       break;
     }
     if (isValid && channels_.hear(connection.number, frame)) continue;
@@ -320,20 +320,20 @@ size_t Session::runFeed(std::string_view bytes) {
 
 // Keeps the rest of a chunk in the backlog: an incomplete frame, or frames that must wait.
 void Session::keep(std::string_view rest) {
-  GrowingBuffer& backlog = chunk_.connection->backlog;
-  if (chunk_.connection->state != State::BROKEN) refuseExcess(backlog.size() + rest.size());
-  if (chunk_.connection->state == State::BROKEN) {
+  GrowingBuffer& backlog = slice_.connection->backlog;
+  if (slice_.connection->state != State::BROKEN) refuseExcess(backlog.size() + rest.size());
+  if (slice_.connection->state == State::BROKEN) {
     backlog.clear();
-    chunk_.connection->heldBytes = 0;
+    slice_.connection->heldBytes = 0;
     return;
   }
-  const bool beginsFrame = backlog.isEmpty() && !rest.empty() && chunk_.mayGoOn();
-  if (beginsFrame && chunk_.connection->gate.isPeer)
+  const bool beginsFrame = backlog.isEmpty() && !rest.empty() && slice_.mayGoOn();
+  if (beginsFrame && slice_.connection->gate.isPeer)
     backlog.bytes()->reserve(std::min(rest.size() + missingBytes(rest), PEER_RESERVED_BYTES_MAX));
   backlog.append(rest);
-  if (!chunk_.mayGoOn() && chunk_.connection->heldBytes == 0) {
-    chunk_.connection->heldBytes = backlog.size();
-    chunk_.connection->heldSinceMs = chunk_.nowMs;
+  if (!slice_.mayGoOn() && slice_.connection->heldBytes == 0) {
+    slice_.connection->heldBytes = backlog.size();
+    slice_.connection->heldSinceMs = slice_.nowMs;
   }
 }
 
@@ -346,8 +346,8 @@ void Session::hold(int32_t number, std::string_view input) {
 
 // Ends the connection if its backlog would exceed its limit.
 void Session::refuseExcess(size_t bytes) {
-  Connection& connection = *chunk_.connection;
-  size_t frameBytes = std::max(connection.gate.frameBytesMax, chunk_.frameBytesMax);
+  Connection& connection = *slice_.connection;
+  size_t frameBytes = std::max(connection.gate.frameBytesMax, slice_.frameBytesMax);
   if (connection.state == State::LINK) frameBytes = peerFrameBytesMax();
   if (connection.state == State::FORWARDING) frameBytes = FORWARDED_BYTES_MAX;
   if (connection.redis != nullptr || connection.isFeed()) {
@@ -361,9 +361,9 @@ void Session::refuseExcess(size_t bytes) {
 }
 
 uint64_t Session::sent() {
-  const uint64_t tookNs = chunk_.clock() - chunk_.beganNs;
+  const uint64_t tookNs = slice_.clock() - slice_.beganNs;
   for (uint32_t i = 0; i < TIMED; i++) {
-    if (chunk_.ran[i] != 0) worker_.counters().durations[i].add(tookNs, chunk_.ran[i]);
+    if (slice_.ran[i] != 0) worker_.counters().durations[i].add(tookNs, slice_.ran[i]);
   }
   return tookNs;
 }

@@ -35,7 +35,7 @@ struct Outcome {
 class Session {
  public:
   // Room in the output for small answers, besides the largest one.
-  static constexpr size_t ANSWERS_BYTES = 256 * 1024;
+  static constexpr size_t RESPONSES_BYTES = 256 * 1024;
   // Room in the output for a chunk's last acknowledgement, and for the sentence with which a connection is closed.
   static constexpr size_t LAST_WORDS_BYTES = 2 * protocol::RESPONSE_HEADER_BYTES + sizeof(Sentence::text);
   // Bytes that a connection may send after its HELLO and before the answer to it: some chunks of a socket.
@@ -79,8 +79,8 @@ class Session {
   // Sends a client's control frame to the node that its requests go to.
   void relay(int32_t connection, std::string_view frame);
   // Requests of Henge's protocol that have run or were forwarded, and wait for other nodes.
-  size_t waiting() const { return leader().waiting() + forwarder_.relayed() + channels_.unanswered(); }
-  size_t requestBytesMax() const { return chunk_.frameBytesMax; }
+  size_t waiting() const { return leader().waiting() + forwarder_.relayed() + channels_.outstanding(); }
+  size_t requestBytesMax() const { return slice_.frameBytesMax; }
 
   ConnectionTable& connections() { return connections_; }
   RegionNotes& regionNotes() { return executor_.notes(); }
@@ -99,10 +99,10 @@ class Session {
   KeySample& keySample() { return keySample_; }
   RequestLogger& logger() { return logger_; }
   // That of the last execute().
-  const Budget& budget() const { return chunk_.budget; }
+  const Budget& budget() const { return slice_.budget; }
 
   // The least size of the output for execute().
-  size_t outputBytesMin() const { return ANSWERS_BYTES + chunk_.frameBytesMax + LAST_WORDS_BYTES; }
+  size_t outputBytesMin() const { return RESPONSES_BYTES + slice_.frameBytesMax + LAST_WORDS_BYTES; }
 
   // Takes `input` as the connection's next bytes, and runs every complete frame. The connection must exist.
   // HOT: 16 operations at a time; allocates only to keep an incomplete frame at the end of the chunk.
@@ -115,7 +115,7 @@ class Session {
   std::vector<ControlFrame> takeControl() { return control_.take(); }
   bool hasControl() const { return !control_.isEmpty(); }
   // Whether JavaScript has control frames, answers of other nodes or news of heartbeats to take.
-  bool hasNews() const { return hasControl() || leader().hasAnswers() || heartbeats_.hasNews(); }
+  bool hasNews() const { return hasControl() || leader().hasReplies() || heartbeats_.hasNews(); }
 
   // Calls send(connection, frames) for every connection that is sent frames besides the answers of its own chunks.
   // `mayGather` is as in Outboxes::take().
@@ -123,7 +123,7 @@ class Session {
 
   // Resumes the clients that have waited for their share of the replicas.
   void endPauses() {
-    if (!backPressure_.isIdle()) backPressure_.release(chunk_.clock() / NANOSECONDS_PER_MS);
+    if (!backPressure_.isIdle()) backPressure_.release(slice_.clock() / NANOSECONDS_PER_MS);
   }
 
   // Gives watchers their events, in a turn of their own.
@@ -144,7 +144,7 @@ class Session {
   void refuseExcess(size_t bytes);
 
   Worker& worker_;
-  Chunk chunk_;  // that execute() is running
+  TimeSlice slice_;  // that execute() is running
   ConnectionTable connections_;
   Outboxes outboxes_{connections_};
   ControlQueue control_{connections_};
@@ -153,19 +153,19 @@ class Session {
   KeySample keySample_;
   RequestLogger logger_{worker_.store()};
   Routes routes_{worker_.view()};
-  redis::TaskRunner runner_{executor_, chunk_.budget, keySample_, chunk_.ran,
+  redis::TaskRunner runner_{executor_, slice_.budget, keySample_, slice_.ran,
                             [this](auto&&... done) { endBatch(done...); }};
-  Forwarder forwarder_{worker_, connections_, outboxes_, routes_, chunk_.frameBytesMax,
-                       {[this](auto&&... ended) { redis_.hear(ended..., chunk_.spare); },
+  Forwarder forwarder_{worker_, connections_, outboxes_, routes_, slice_.frameBytesMax,
+                       {[this](auto&&... ended) { redis_.hear(ended..., slice_.spare); },
                         [this](auto&&... ended) { redis_.hearFetch(ended...); },
                         [this](auto&&... batch) -> bool { return redis_.recall(batch...); }}};
-  Channels channels_{connections_, outboxes_, worker_, chunk_.budget, chunk_.clock};
-  HengeChannels hengeChannels_{chunk_, channels_, outboxes_, worker_.view()};
-  Heartbeats heartbeats_{executor_, outboxes_, chunk_.clock};
+  Channels channels_{connections_, outboxes_, worker_, slice_.budget, slice_.clock};
+  HengeChannels hengeChannels_{slice_, channels_, outboxes_, worker_.view()};
+  Heartbeats heartbeats_{executor_, outboxes_, slice_.clock};
   BackPressure backPressure_{connections_, executor_.leader()};
-  HengeRequests henge_{{chunk_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_,
+  HengeRequests henge_{{slice_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_,
                         hengeChannels_, heartbeats_, logger_, backPressure_}};
-  RedisRequests redis_{{chunk_, connections_, executor_, routes_, runner_, forwarder_, control_, keySample_, outboxes_,
+  RedisRequests redis_{{slice_, connections_, executor_, routes_, runner_, forwarder_, control_, keySample_, outboxes_,
                         channels_, logger_}};
   int32_t lastLarge_ = -1;  // the last connection that got Connection::hasLargeTask
 };

@@ -86,7 +86,7 @@ class StreamWindow {
   }
 
   // `otherBytes`: of writes and other requests that are under way on the link.
-  void answered(const Sent& batch, size_t otherBytes, uint64_t nowNs) {
+  void noteResponse(const Sent& batch, size_t otherBytes, uint64_t nowNs) {
     batches_--;
     underWayBytes_ -= batch.bytes;
     const uint64_t roundTripNs = nowNs - batch.atNs;

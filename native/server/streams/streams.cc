@@ -98,7 +98,7 @@ uint32_t Streams::begin(int32_t connection, StreamOrder order) {
   run.order = std::move(order);
   run.flow = &flowOf(connection, run.order.isUrgent);
   run.flow->runs++;
-  run.answer = {connection, id, OK, "", ""};
+  run.reply = {connection, id, OK, "", ""};
   run.report.next = run.order.from;
   run.beganAtNs = clock_();
   return id;
@@ -114,7 +114,7 @@ Streams::Flow& Streams::flowOf(int32_t connection, bool isUrgent) {
 
 void Streams::stop(int32_t connection, uint32_t id) {
   for (Run& run : runs_) {
-    if (run.answer.connection == connection && run.answer.requestId == id) run.isOver = true;
+    if (run.reply.connection == connection && run.reply.requestId == id) run.isOver = true;
   }
 }
 
@@ -124,40 +124,41 @@ std::vector<LinkResponse> Streams::takeResponses() {
 }
 
 void Streams::hearAll() {
-  for (LinkAnswer& answer : session_.leader().takeAnswers()) {
-    const bool isOfRun = std::any_of(runs_.begin(), runs_.end(), [&](Run& run) { return hear(run, answer); });
-    if (!isOfRun) responses_.push_back({std::move(answer), std::nullopt});
+  for (LinkReply& reply : session_.leader().takeReplies()) {
+    const bool isOfRun = std::any_of(runs_.begin(), runs_.end(), [&](Run& run) { return hear(run, reply); });
+    if (!isOfRun) responses_.push_back({std::move(reply), std::nullopt});
   }
 }
 
 // False: the response is not for this run.
-bool Streams::hear(Run& run, LinkAnswer& answer) {
-  if (answer.connection != run.answer.connection) return false;
+bool Streams::hear(Run& run, LinkReply& reply) {
+  if (reply.connection != run.reply.connection) return false;
   WalkPosition from = run.order.from;
   StreamWindow& window = run.flow->window;
   const uint64_t nowNs = clock_();
-  if (answer.requestId == run.answer.requestId) {
+  if (reply.requestId == run.reply.requestId) {
     run.isProbed = true;
     window.probed(nowNs - run.beganAtNs, nowNs);
     // A slow probe must not use up the run's time, or the stream would get nowhere.
     run.beganAtNs = nowNs;
   } else {
-    const auto isAnswered = [&](const Batch& batch) { return batch.id == answer.requestId; };
-    const auto batch = std::find_if(run.underWay.begin(), run.underWay.end(), isAnswered);
+    const auto isOfReply = [&](const Batch& batch) { return batch.id == reply.requestId; };
+    const auto batch = std::find_if(run.underWay.begin(), run.underWay.end(), isOfReply);
     if (batch == run.underWay.end()) return false;
-    if (run.order.isPaced && answer.status == OK && answer.value.size() >= sizeof(uint32_t))
-      run.rest.extend(batch->sent.atNs + std::min<uint64_t>(load<uint32_t>(answer.value.data()), Rest::WORK_NS_MAX));
+    if (run.order.isPaced && reply.status == OK && reply.value.size() >= sizeof(uint32_t))
+      run.rest.extend(batch->sent.atNs + std::min<uint64_t>(load<uint32_t>(reply.value.data()), Rest::WORK_NS_MAX));
     from = batch->from;
     // The link has already counted off all responses that came with this one.
-    const size_t linkBytes = session_.leader().unansweredBytes(answer.connection);
-    window.answered(batch->sent, linkBytes - std::min(linkBytes, window.underWayBytes() - batch->sent.bytes), nowNs);
+    const size_t linkBytes = session_.leader().outstandingBytes(reply.connection);
+    window.noteResponse(batch->sent, linkBytes - std::min(linkBytes, window.underWayBytes() - batch->sent.bytes),
+                        nowNs);
     run.underWay.erase(batch);
   }
-  if (answer.status == OK || run.answer.status != OK) return true;
+  if (reply.status == OK || run.reply.status != OK) return true;
   // The walk goes back. Repeating the refused batch alone would lose items: it may have a floor, which makes the
   // receiver drop the older items that later batches brought (docs/internals/replication.md, rule 14).
-  run.answer.status = answer.status;
-  run.answer.extras = std::move(answer.extras);
+  run.reply.status = reply.status;
+  run.reply.extras = std::move(reply.extras);
   run.report.next = from;
   run.report.isComplete = false;
   run.isOver = true;
@@ -173,14 +174,14 @@ void Streams::endRuns() {
       continue;
     }
     run->flow->runs--;
-    run->flow->expiresAtNs = run->answer.status == LinkAnswer::LOST ? 0 : nowNs + FLOW_IDLE_NS;
+    run->flow->expiresAtNs = run->reply.status == LinkReply::LOST ? 0 : nowNs + FLOW_IDLE_NS;
     run->report.roundTripNs = run->flow->window.baseNs();
-    responses_.push_back({std::move(run->answer), run->report});
+    responses_.push_back({std::move(run->reply), run->report});
     run = runs_.erase(run);
   }
 }
 
-bool Streams::takeTurn() {
+bool Streams::runRound() {
   if (runs_.empty()) dueSinceNs_.reset();
   else stepDue();
   if (measuresUntilNs_ != 0) measureWait();
@@ -195,8 +196,9 @@ void Streams::stepDue() {
     return std::find_if(runs_.begin(), runs_.end(), [&](const Run& run) { return stepAtNs(run) <= nowNs; });
   };
   // Responses to clients leave when the round ends. A step that has just become due lets them go first.
-  const bool hasServed = std::exchange(requestsAtTurn_, worker_.counters().requests) != worker_.counters().requests;
-  const uint64_t untilNs = beganNs + std::min((beganNs - dueSinceNs_.value_or(beganNs)) / ROUND_PARTS, Budget::TURN_NS);
+  const bool hasServed = std::exchange(requestsAtRound_, worker_.counters().requests) != worker_.counters().requests;
+  const uint64_t untilNs =
+      beganNs + std::min((beganNs - dueSinceNs_.value_or(beganNs)) / ROUND_PARTS, Budget::QUANTUM_NS);
   uint64_t nowNs = beganNs;
   for (auto run = firstDue(nowNs); run != runs_.end() && (dueSinceNs_ || !hasServed); run = firstDue(nowNs)) {
     step(*run);
@@ -240,9 +242,9 @@ void Streams::step(Run& run) {
   const size_t bytes = frame.size() - HEAD_BYTES;
   if (bytes == 0 && isSame(from, run.report.next)) run.rest.add(LOCKED_REST_NS, nowNs);
   if (bytes > 0) {
-    const uint32_t id = session_.leader().beginOwn(run.answer.connection, frame.size(), 0);
+    const uint32_t id = session_.leader().beginOwn(run.reply.connection, frame.size(), 0);
     if (id == 0) {
-      run.answer.status = LinkAnswer::LOST;
+      run.reply.status = LinkReply::LOST;
       run.isOver = true;
       return;
     }
@@ -251,7 +253,7 @@ void Streams::step(Run& run) {
     run.underWay.push_back({id, from, run.flow->window.send(bytes, clock_())});
     run.report.items += frame_.items;
     run.report.bytes += bytes;
-    send_(run.answer.connection, frame);
+    send_(run.reply.connection, frame);
   }
   if (run.order.isPaced) pace_.sent(bytes, busyNs_() - busyNs, nowNs);
   if (frame.capacity() > KEPT_FRAME_BYTES_MAX) std::string().swap(frame);

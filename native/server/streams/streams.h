@@ -66,7 +66,7 @@ struct StreamReport {
 
 // The response to a request of JavaScript, or to a run.
 struct LinkResponse {
-  LinkAnswer answer;
+  LinkReply reply;
   std::optional<StreamReport> report;
 };
 
@@ -90,7 +90,7 @@ class Streams {
   bool hasResponses() const { return !responses_.empty(); }
 
   // The streams' turn, once in each round. True: a step is due, so the driver must not wait.
-  bool takeTurn();
+  bool runRound();
   // When the next step or the end of a run is due; UINT64_MAX: not before a response comes.
   uint64_t dueAtNs() const;
 
@@ -109,7 +109,7 @@ class Streams {
   struct Run {
     StreamOrder order;
     Flow* flow = nullptr;
-    LinkAnswer answer;  // of the probe, with the status of the first refusal
+    LinkReply reply;  // of the probe, with the status of the first refusal
     StreamReport report;
     uint64_t beganAtNs = 0;
     bool isProbed = false;
@@ -125,7 +125,7 @@ class Streams {
   void measureWait();
   void stepDue();
   void hearAll();
-  bool hear(Run& run, LinkAnswer& answer);
+  bool hear(Run& run, LinkReply& reply);
   void endRuns();
   uint64_t stepAtNs(const Run& run) const;
   void step(Run& run);
@@ -145,7 +145,7 @@ class Streams {
   std::list<Run> runs_;  // the one that has waited longest for a step comes first
   std::vector<LinkResponse> responses_;
   Collected frame_;                     // of the current step: the head of ITEMS, and records
-  uint64_t requestsAtTurn_ = 0;         // that this worker had served at the last turn
+  uint64_t requestsAtRound_ = 0;        // that this worker had served at the last turn
   std::optional<uint64_t> dueSinceNs_;  // the end of the last turn, if it left a step due
 };
 

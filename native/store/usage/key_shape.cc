@@ -255,8 +255,8 @@ class Shaper {
       const bool isOpaque = from < opaqueEnd;
       const bool looksLikeName =
           before == 0 && !hasWord_ ? token.isWord() : !isOpaque && isNameAt(rest, token, before, isBehindId);
-      const bool isGap = rest.empty() || before == 0 || rest[0] == before || !isInTokens(rest[0]);
-      const bool isName = token.text.empty() ? isGap : looksLikeName && before != '=' && !beginsWithUuid(rest);
+      const bool isAtBoundary = rest.empty() || before == 0 || rest[0] == before || !isInTokens(rest[0]);
+      const bool isName = token.text.empty() ? isAtBoundary : looksLikeName && before != '=' && !beginsWithUuid(rest);
       size_t length = token.text.size();
       if (isName) {
         append(token.text);

@@ -11,7 +11,9 @@ namespace henge {
 
 class alignas(RemovalSet) RepeatNotes {
  public:
-  static RepeatNotes& in(const SideMemory& side) { return *reinterpret_cast<RepeatNotes*>(&side.notebook(PLACES_MAX)); }
+  static RepeatNotes& in(const SideMemory& side) {
+    return *reinterpret_cast<RepeatNotes*>(&side.notebook(WORKER_INDEXES_MAX));
+  }
 
   void note(uint64_t hash, const Version& version, const Version& firstTry) {
     if (isSaturated(version)) return;  // later writes may have the same

@@ -29,9 +29,9 @@ void RequestFilters::monitor(std::string_view prefix, uint64_t nowMs, uint64_t u
 std::vector<RequestLine> slowRequests(const SideMemory& side) {
   std::vector<RequestLine> lines;
   const uint64_t first = side.header().requests.slowIdFirst.load();
-  for (uint32_t place = 0; place < PLACES_MAX; place++) {
-    if (!side.isUsed(place)) continue;
-    const auto& ring = side.notebook(place).requests.slow;
+  for (uint32_t workerIndex = 0; workerIndex < WORKER_INDEXES_MAX; workerIndex++) {
+    if (!side.isUsed(workerIndex)) continue;
+    const auto& ring = side.notebook(workerIndex).requests.slow;
     ring.read(0, ring.ended.load(), [&](const RequestLine& line) {
       if (line.id >= first) lines.push_back(line);
     });

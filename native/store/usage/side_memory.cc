@@ -16,7 +16,7 @@ namespace henge {
 namespace {
 
 constexpr uint64_t MIB = 1024 * 1024;
-constexpr size_t TABLES_AT = sizeof(SideHeader) + PLACES_MAX * sizeof(Notebook) + sizeof(RepeatNotes);
+constexpr size_t TABLES_AT = sizeof(SideHeader) + WORKER_INDEXES_MAX * sizeof(Notebook) + sizeof(RepeatNotes);
 static_assert(TABLES_AT % alignof(RemovalSet) == 0);
 
 uint32_t setsIn(uint64_t bytes) { return static_cast<uint32_t>(std::max<uint64_t>(1, bytes / sizeof(RemovalSet))); }
@@ -88,15 +88,15 @@ void SideMemory::zeroForgottenKeys() const {
   if (madvise(forgottenKeys(), bytes, MADV_REMOVE) != 0) memset(forgottenKeys(), 0, bytes);
 }
 
-Reuse SideMemory::reuse(uint32_t place) const {
+Reuse SideMemory::reuse(uint32_t workerIndex) const {
   auto* sets = reinterpret_cast<FollowedSet*>(sampled_.sets + sampled_.count);
-  return Reuse({sets, followedSets_, arenaBytes_}, &header().reuse, &notebook(place).reuse);
+  return Reuse({sets, followedSets_, arenaBytes_}, &header().reuse, &notebook(workerIndex).reuse);
 }
 
 void SideMemory::sumReuse(uint64_t nowMs, ReuseCounts* sum) const {
   *sum = {};
-  for (uint32_t place = 0; place < PLACES_MAX; place++) {
-    if (isUsed(place)) sum->add(notebook(place).reuse, 1);
+  for (uint32_t workerIndex = 0; workerIndex < WORKER_INDEXES_MAX; workerIndex++) {
+    if (isUsed(workerIndex)) sum->add(notebook(workerIndex).reuse, 1);
   }
   reuse(0).addOpen(nowMs, sum);
 }

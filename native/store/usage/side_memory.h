@@ -37,7 +37,7 @@ struct alignas(4096) Notebook {
 
 struct alignas(4096) SideHeader {
   uint64_t token;  // the same as in the arena's header
-  std::atomic<uint32_t> places;  // a bit for each that has had a worker
+  std::atomic<uint32_t> workers;  // a bit for each that has had a worker
   RemovalSample removals;
   ReuseState reuse;
   RequestFilters requests;
@@ -61,12 +61,14 @@ class SideMemory {
   uint64_t idOf(uint64_t hash) const { return folded::multiply(hash ^ seed_.first, seed_.second | 1); }
 
   SideHeader& header() const { return *reinterpret_cast<SideHeader*>(base_); }
-  Notebook& notebook(uint32_t place) const { return reinterpret_cast<Notebook*>(base_ + sizeof(SideHeader))[place]; }
+  Notebook& notebook(uint32_t workerIndex) const {
+    return reinterpret_cast<Notebook*>(base_ + sizeof(SideHeader))[workerIndex];
+  }
   // Whether the place has ever had a worker. Reading the others would take their pages from the system.
-  bool isUsed(uint32_t place) const { return (header().places.load() >> place & 1) != 0; }
+  bool isUsed(uint32_t workerIndex) const { return (header().workers.load() >> workerIndex & 1) != 0; }
   Removals removals() const { return {recent_, sampled_, &header().removals}; }
   void noteRemoval(uint64_t hash, const Removal& removal) const { removals().note(idOf(hash), removal); }
-  Reuse reuse(uint32_t place) const;
+  Reuse reuse(uint32_t workerIndex) const;
   // The sum of all places' counts, and of the intervals that are still open.
   void sumReuse(uint64_t nowMs, ReuseCounts* sum) const;
   // The tables of ../occupancy.h: BLOCKS_MAX blocks, and a sample for each region.

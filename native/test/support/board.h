@@ -139,12 +139,12 @@ class Hands {
   }
   bool isOpen() const { return worker_ != nullptr; }
 
-  Answer run(Operation operation) {
+  OperationResult run(Operation operation) {
     for (;;) {
-      worker_->beginChunk();
+      worker_->beginTimeSlice();
       worker_->prepare(&operation, 1);
-      const Answer answer = worker_->execute(operation, out_.data());
-      if (answer.status != Status::BUSY) return answer;
+      const OperationResult result = worker_->execute(operation, out_.data());
+      if (result.status != Status::BUSY) return result;
     }
   }
 
@@ -154,10 +154,10 @@ class Hands {
     const uint32_t acked = cell.acked.load();
     const uint32_t begun = cell.begun.load();
     const std::string name = nameOf(writer, key);
-    const Answer answer = run(check::operation(Opcode::GET, name));
+    const OperationResult result = run(check::operation(Opcode::GET, name));
     Content met;
-    met.exists = answer.status == Status::OK;
-    if (met.exists) met.value.assign(out_.data(), answer.valueBytes);
+    met.exists = result.status == Status::OK;
+    if (met.exists) met.value.assign(out_.data(), result.valueBytes);
     uint32_t now = acked;
     if (met == stateOf(writer, key, begun)) {
       now = begun;
@@ -179,13 +179,13 @@ class Hands {
     std::string value;
     const Operation operation = operationOf(writer, key, sequence, name, &value);
     cell.begun.store(sequence);
-    const Answer answer = run(operation);
+    const OperationResult result = run(operation);
     const bool isDone =
-        answer.status == Status::OK || (operation.opcode == Opcode::DELETE && answer.status == Status::NOT_FOUND);
+        result.status == Status::OK || (operation.opcode == Opcode::DELETE && result.status == Status::NOT_FOUND);
     if (isDone) {
       cell.acked.store(sequence);
     } else if (isLossless_) {
-      fail(writer, key, sequence, static_cast<uint32_t>(answer.status), {});
+      fail(writer, key, sequence, static_cast<uint32_t>(result.status), {});
     }
   }
 
@@ -196,12 +196,12 @@ class Hands {
     uint64_t least = 0;
     for (auto& row : board_.shared) least += row[counter].acked.load();
     board_.shared[writer][counter].begun.fetch_add(1);
-    const Answer answer = run(operation);
+    const OperationResult result = run(operation);
     uint64_t most = 0;
     for (auto& row : board_.shared) most += row[counter].begun.load();
-    if (answer.status != Status::OK) return;
+    if (result.status != Status::OK) return;
     board_.shared[writer][counter].acked.fetch_add(1);
-    const auto number = static_cast<uint64_t>(answer.number);
+    const auto number = static_cast<uint64_t>(result.number);
     if (number > most || (isLossless_ && number <= least)) complain("shared counter", counter, number, least, most);
   }
 

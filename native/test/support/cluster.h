@@ -11,7 +11,7 @@
 #include "../../replication/installer.h"
 #include "../../replication/item_record.h"
 #include "check.h"
-#include "rows.h"
+#include "replica_sets.h"
 #include "world.h"
 
 namespace cluster {
@@ -71,10 +71,10 @@ class Node {
   // Simulates SIGKILL: the worker frees nothing, and another one reaps its place.
   void kill(size_t worker) {
     static auto* const abandoned = new std::vector<Worker*>;
-    const uint32_t place = workers[worker]->store().place();
+    const uint32_t workerIndex = workers[worker]->store().workerIndex();
     abandoned->push_back(workers[worker].release());
     workers.erase(workers.begin() + static_cast<long>(worker));
-    memory->reapPlace(place);
+    memory->reapWorker(workerIndex);
   }
   Worker& worker() { return *workers.front(); }
   Copies& copies() { return worker().copies(); }
@@ -82,26 +82,28 @@ class Node {
   void setClock(uint64_t to) {
     ms = to;
     memory->setClock(ms);
-    for (auto& each : workers) each->beginChunk();
+    for (auto& each : workers) each->beginTimeSlice();
   }
 
-  Answer run(Worker& with, Operation made) {
+  OperationResult run(Worker& with, Operation made) {
     with.prepare(&made, 1);
     return with.execute(made, out.data());
   }
-  Answer run(const Operation& made) { return run(worker(), made); }
-  Answer set(std::string_view key, std::string_view value, uint8_t acks = 0) {
+  OperationResult run(const Operation& made) { return run(worker(), made); }
+  OperationResult set(std::string_view key, std::string_view value, uint8_t acks = 0) {
     Operation made = operation(Opcode::SET, key, value);
     made.level = acks;  // with two or three copies, `quorum` needs one acknowledgement
     made.acksNeeded = acks;
     return run(made);
   }
-  Answer act(Opcode opcode, std::string_view key, uint8_t flags = 0) { return run(operation(opcode, key, {}, flags)); }
+  OperationResult act(Opcode opcode, std::string_view key, uint8_t flags = 0) {
+    return run(operation(opcode, key, {}, flags));
+  }
   // Returns the value, or the status in brackets.
   std::string get(std::string_view key, uint8_t level = ReadLevel::PRIMARY) {
-    const Answer answer = act(Opcode::GET, key, static_cast<uint8_t>(level | Flag::WANT_META));
-    if (answer.status == Status::OK) return std::string(out.data(), answer.valueBytes);
-    return "[" + std::to_string(static_cast<int>(answer.status)) + "]";
+    const OperationResult result = act(Opcode::GET, key, static_cast<uint8_t>(level | Flag::WANT_META));
+    if (result.status == Status::OK) return std::string(out.data(), result.valueBytes);
+    return "[" + std::to_string(static_cast<int>(result.status)) + "]";
   }
   Operation located(std::string_view key) {
     Operation made = operation(Opcode::GET, key);
@@ -113,7 +115,7 @@ class Node {
   uint8_t flags(uint32_t slot) { return worker().view().slots[slot].flags; }
   // Whether slotSets(), which remembers its last result, agrees with every slot's state and flags.
   bool knowsItsSlots() {
-    constexpr uint32_t STATES = static_cast<uint32_t>(SlotState::TAKING_OVER) + 1;
+    constexpr uint32_t STATES = static_cast<uint32_t>(SlotState::FAILING_OVER) + 1;
     const std::string& sets = copies().slots.slotSets();
     const auto isIn = [&](uint32_t set, uint32_t slot) { return hasSlot(sets.substr(set * SLOTS / 8), slot); };
     for (uint32_t slot = 0; slot < SLOTS; slot++) {
@@ -126,8 +128,8 @@ class Node {
     }
     return true;
   }
-  bool install(uint32_t epoch, uint32_t rf, const std::string& row, bool isFounding = false) {
-    return henge::install(*memory, rows::epochOf(SLOTS, epoch, rf, row, isFounding).installation());
+  bool install(uint32_t epoch, uint32_t rf, const std::string& replicaSet, bool isFounding = false) {
+    return henge::install(*memory, replica_sets::epochOf(SLOTS, epoch, rf, replicaSet, isFounding).installation());
   }
 
   MemoryOptions options;
@@ -196,9 +198,9 @@ class Link {
 };
 
 // Catches up one copy, like a steward does: sends everything it missed, and declares it in sync.
-inline std::string catchUp(Node& leader, Worker& steward, Node& copy, size_t bytesMax = 4096) {
-  const PeerBits bits = steward.copies().catchUp.peerBits(copy.number);
-  steward.copies().catchUp.begin(copy.number, bits.missed);
+inline std::string catchUp(Node& leader, Worker& maintenanceWorker, Node& copy, size_t bytesMax = 4096) {
+  const PeerBits bits = maintenanceWorker.copies().catchUp.peerBits(copy.number);
+  maintenanceWorker.copies().catchUp.begin(copy.number, bits.missed);
   for (uint32_t segment = 0; segment < SEGMENTS; segment++) {
     for (const bool isWhole : {true, false}) {
       uint32_t mask = 0;
@@ -209,19 +211,19 @@ inline std::string catchUp(Node& leader, Worker& steward, Node& copy, size_t byt
       uint64_t cursor = 0;
       do {
         const Collected collected =
-            steward.collector().collect({segment, mask, isWhole ? 0 : bits.sinceMs, bytesMax}, cursor);
+            maintenanceWorker.collector().collect({segment, mask, isWhole ? 0 : bits.sinceMs, bytesMax}, cursor);
         std::string_view records = collected.bytes;
         Item item;
         while (!records.empty()) {
           CHECK(decodeItemRecord(&records, &item));
-          copy.worker().intake().merge(item, leader.number, steward.copies().slots.installedEpoch());
+          copy.worker().intake().merge(item, leader.number, maintenanceWorker.copies().slots.installedEpoch());
         }
         cursor = collected.next;
       } while (cursor != 0 && mask != 0);
     }
   }
-  const std::string declared = steward.copies().catchUp.declareSynced(copy.number, ALL);
-  return copy.copies().catchUp.acceptSynced(leader.number, steward.copies().slots.installedEpoch(), declared);
+  const std::string declared = maintenanceWorker.copies().catchUp.declareSynced(copy.number, ALL);
+  return copy.copies().catchUp.acceptSynced(leader.number, maintenanceWorker.copies().slots.installedEpoch(), declared);
 }
 
 // Sends the last write of a worker on its links.

@@ -21,7 +21,7 @@ struct Crowded : World {
   Worker& anyWorker() {
     const uint32_t number = random.below(static_cast<uint32_t>(more.size()) + 1);
     Worker& chosen = number == 0 ? *worker : *more[number - 1];
-    chosen.beginChunk();
+    chosen.beginTimeSlice();
     return chosen;
   }
   // Writes other items that take so many bytes, headers included. Most of them are read again and again.

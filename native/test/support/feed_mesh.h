@@ -29,7 +29,7 @@ class FeedMesh : public Mesh {
       present.insert(node);
     }
     list(present);
-    onTurn = [this] { return moveFeeds(); };
+    onIteration = [this] { return moveFeeds(); };
   }
 
   // Feeds from other nodes arrive at a node's worker 0.
@@ -81,7 +81,7 @@ class FeedMesh : public Mesh {
     if (!isSibling && workers_.count(static_cast<uint16_t>(id)) == 0) return sourcesOf(sink).dialFailed(id, false);
     Host* source = &worker(isSibling ? nodeOf(sink) : static_cast<uint16_t>(id), 0);
     for (Host* one : workers_.at(nodeOf(sink))) {
-      if (SIBLING + one->worker->store().place() == id) source = one;
+      if (SIBLING + one->worker->store().workerIndex() == id) source = one;
     }
     const bool isOld = !isSibling && old.count(nodeOf(*source)) != 0;
     const int32_t there =

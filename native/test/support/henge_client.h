@@ -24,11 +24,11 @@ class HengeClient {
   // Takes the answers that have come, each as `id:status`.
   std::string heard() {
     std::string all;
-    for (const wire::Response& one : wire::responses(std::exchange(socket().output, {})))
-      all += answer(one.id, static_cast<Status>(one.status));
+    for (const wire::Response& one : wire::parseResponses(std::exchange(socket().output, {})))
+      all += responseText(one.id, static_cast<Status>(one.status));
     return all;
   }
-  static std::string answer(uint32_t id, Status status) {
+  static std::string responseText(uint32_t id, Status status) {
     return std::to_string(id) + ":" + std::to_string(static_cast<int>(status)) + " ";
   }
 
@@ -37,7 +37,7 @@ class HengeClient {
   const int32_t connection_;
 };
 
-constexpr auto answer = HengeClient::answer;
+constexpr auto responseText = HengeClient::responseText;
 
 inline std::string append(uint32_t id, const std::string& key) {
   return wire::encode({wire::APPEND, id, wire::bytesOf(uint64_t{0}), key, "x"});

@@ -24,7 +24,7 @@ inline size_t usedBytesOf(void* block) {
 // Two nodes whose rounds are measured. Node 1 leads the keys with the tag `tag`.
 struct Measured : Mesh {
   Measured() : Mesh({2}), tag(key(0)) {
-    chunkBytes = MIB;
+    bytesPerRead = MIB;
     for (const Wire& wire : {way(1, 2), way(2, 1)})
       host(wire.from).sockets[wire.here].room = host(wire.to).sockets[wire.there].room = MIB;
     onReading = [this] {
@@ -45,11 +45,11 @@ struct Measured : Mesh {
     for (bool isBusy = true; isBusy || !bytes.empty(); rounds++) {
       CHECK(isBusy || socket.input.empty());
       if (socket.input.empty()) {
-        socket.input = bytes.substr(0, chunkBytes);
+        socket.input = bytes.substr(0, bytesPerRead);
         bytes.remove_prefix(socket.input.size());
       }
       const size_t allocationsBefore = allocations;
-      isBusy = turn() || socket.isWatched;
+      isBusy = iterate() || socket.isWatched;
       roundAllocations = std::max(roundAllocations, allocations - allocationsBefore);
       tail += socket.output.substr(socket.output.size() - std::min(socket.output.size(), TAIL_BYTES));
       tail.erase(0, tail.size() - std::min(tail.size(), TAIL_BYTES));

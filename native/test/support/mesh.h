@@ -51,7 +51,7 @@ class Host final : public Outlet {
   void close(int32_t connection) override { sockets[connection].isEnded = true; }
 
   // One round of the driver, and JavaScript's answers to logins. True: something has happened.
-  bool turn(size_t chunkBytes) {
+  bool iterate(size_t bytesPerRead) {
     bool hasMoved = false;
     for (auto& [connection, socket] : sockets) {
       if (socket.isWatched && !socket.isEnded && socket.output.size() < socket.room) {
@@ -60,10 +60,10 @@ class Host final : public Outlet {
       }
       if (socket.input.empty() || !socket.isReadable) continue;
       // A copy of the exact size, so that AddressSanitizer detects views that are too long or kept too long.
-      const std::string_view next = std::string_view(socket.input).substr(0, chunkBytes);
-      const std::vector<char> chunk(next.begin(), next.end());
-      socket.input.erase(0, chunk.size());
-      engine.receive(connection, {chunk.data(), chunk.size()});
+      const std::string_view next = std::string_view(socket.input).substr(0, bytesPerRead);
+      const std::vector<char> block(next.begin(), next.end());
+      socket.input.erase(0, block.size());
+      engine.receive(connection, {block.data(), block.size()});
       hasMoved = true;
     }
     const News news = engine.takeNews();
@@ -95,7 +95,7 @@ struct Wire {
   int32_t here = -1;
   int32_t there = -1;
   bool holdsRequests = false;
-  bool holdsAnswers = false;
+  bool holdsResponses = false;
   bool isCut = false;
 };
 
@@ -103,18 +103,18 @@ struct Layout {
   uint16_t nodes = 1;
   uint32_t copies = 1;
   uint8_t level = WriteLevel::ONE;
-  std::string row = "";  // of all slots; empty: the nodes lead the slots in turn
+  std::string replicaSet = "";  // of all slots; empty: the nodes lead the slots in turn
   uint32_t features = UINT32_MAX;  // of the forwarding connections
 };
 
 class Mesh {
  public:
   explicit Mesh(const Layout& layout = {}) : layout_(layout) {
-    rows::Epoch epoch = rows::epochOf(SLOTS, 1, layout.copies, layout.row);
-    for (uint32_t slot = 0; slot < SLOTS && layout.row.empty(); slot++) {
-      std::string row;
-      for (uint32_t i = 0; i < layout.copies; i++) row += std::to_string((slot + i) % layout.nodes + 1) + " ";
-      epoch.set(slot, row);
+    replica_sets::Epoch epoch = replica_sets::epochOf(SLOTS, 1, layout.copies, layout.replicaSet);
+    for (uint32_t slot = 0; slot < SLOTS && layout.replicaSet.empty(); slot++) {
+      std::string replicaSet;
+      for (uint32_t i = 0; i < layout.copies; i++) replicaSet += std::to_string((slot + i) % layout.nodes + 1) + " ";
+      epoch.set(slot, replicaSet);
     }
     for (uint16_t number = 1; number <= layout.nodes; number++) addNode(number, epoch);
     eachPair([this](uint16_t from, uint16_t to) { links_.push_back(dial(from, to, protocol::Role::PEER)); });
@@ -139,7 +139,7 @@ class Mesh {
   Wire& way(uint16_t from, uint16_t to) { return find(ways_, from, to); }
   Wire& link(uint16_t from, uint16_t to) { return find(links_, from, to); }
 
-  // A key of this slot. Without Layout::row, node 1 leads slot 0, node 2 slot 1, and so on.
+  // A key of this slot. Without Layout::replicaSet, node 1 leads slot 0, node 2 slot 1, and so on.
   std::string key(uint32_t slot, const std::string& name = "") {
     for (uint32_t tag = 0;; tag++) {
       const std::string tagged = "{" + std::to_string(tag) + "}";
@@ -148,7 +148,7 @@ class Mesh {
   }
 
   // Installs an epoch on nodes that have no items yet, so that new copies lack nothing.
-  void install(const rows::Epoch& epoch) {
+  void install(const replica_sets::Epoch& epoch) {
     for (uint16_t number = 1; number <= layout_.nodes; number++)
       CHECK(copies(number).slots.install(epoch.installation()));
     declareSynced();
@@ -169,15 +169,15 @@ class Mesh {
   }
 
   // Lets every worker have one round, and moves the bytes between them. True: something has happened.
-  bool turn() {
+  bool iterate() {
     bool hasMoved = false;
-    for (Host& one : hosts_) hasMoved = one.turn(chunkBytes) || hasMoved;
+    for (Host& one : hosts_) hasMoved = one.iterate(bytesPerRead) || hasMoved;
     for (Wire& wire : links_) hasMoved = move(wire, nullptr) || hasMoved;
     for (Wire& wire : ways_) hasMoved = move(wire, alter) || hasMoved;
-    return (onTurn && onTurn()) || hasMoved;
+    return (onIteration && onIteration()) || hasMoved;
   }
   void carry() {
-    for (uint32_t rounds = 0; turn(); rounds++) CHECK(rounds < ROUNDS_MAX);
+    for (uint32_t rounds = 0; iterate(); rounds++) CHECK(rounds < ROUNDS_MAX);
   }
   void pass(uint64_t ms) {
     for (uint64_t passedMs = 0; passedMs < ms; passedMs += STEP_MS) {
@@ -209,11 +209,11 @@ class Mesh {
   }
 
   using Alter = std::function<void(std::string* bytes)>;
-  Alter alter;                    // is given what the forwarding connections carry
-  size_t chunkBytes = 64 * 1024;  // of one read
-  uint64_t readingNs = 0;         // that each reading of the engines' clock takes; makes chunks end early
-  std::function<void()> onReading;  // is called at each one, and so at the end of every turn
-  std::function<bool()> onTurn;     // moves further bytes in each turn; true: it has
+  Alter alter;                      // is given what the forwarding connections carry
+  size_t bytesPerRead = 64 * 1024;  // of one read
+  uint64_t readingNs = 0;           // that each reading of the engines' clock takes; makes chunks end early
+  std::function<void()> onReading;    // is called at each one, and so at the end of every turn
+  std::function<bool()> onIteration;  // moves further bytes in each turn; true: it has
 
  private:
   static constexpr uint64_t STEP_MS = 10;
@@ -224,7 +224,7 @@ class Mesh {
     return nowNs_ += readingNs;
   }
 
-  void addNode(uint16_t number, const rows::Epoch& epoch) {
+  void addNode(uint16_t number, const replica_sets::Epoch& epoch) {
     MemoryOptions options;
     options.bytes = 8 << 20;
     options.valueBytesMax = VALUE_BYTES_MAX;
@@ -283,7 +283,7 @@ class Mesh {
       return true;
     };
     const bool hasAsked = moveOne(here, there, wire.holdsRequests);
-    if (moveOne(there, here, wire.holdsAnswers) || hasAsked) return true;
+    if (moveOne(there, here, wire.holdsResponses) || hasAsked) return true;
     const bool hasEnded = here.isEnded || (there.isEnded && there.output.empty() && here.input.empty());
     if (hasEnded) cut(wire);
     return hasEnded;

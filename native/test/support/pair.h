@@ -13,16 +13,16 @@ struct Pair {
     CHECK(copy.install(1, 2, "1 2", true));
     catchUp(leader, leader.worker(), copy);
   }
-  Answer set(std::string_view key, std::string_view value, uint8_t acks = 0) {
+  OperationResult set(std::string_view key, std::string_view value, uint8_t acks = 0) {
     return wrote(leader.set(key, value, acks));
   }
-  Answer act(Opcode opcode, std::string_view key) { return wrote(leader.act(opcode, key)); }
-  Answer touch(std::string_view key, uint64_t ttlMs) {
+  OperationResult act(Opcode opcode, std::string_view key) { return wrote(leader.act(opcode, key)); }
+  OperationResult touch(std::string_view key, uint64_t ttlMs) {
     return wrote(leader.run(operation(Opcode::TOUCH, key, {}, 0, ttlMs)));
   }
-  Answer wrote(const Answer& answer) {
+  OperationResult wrote(const OperationResult& result) {
     pump(leader.worker().written(), {&link});
-    return answer;
+    return result;
   }
   void advance(uint64_t by) {
     leader.setClock(leader.ms + by);

@@ -54,11 +54,11 @@ class World {
     worker = check::openWorker(*memory);
   }
 
-  Answer run(Operation made) {
+  OperationResult run(Operation made) {
     worker->prepare(&made, 1);
     return worker->execute(made, out_);
   }
-  Answer run(Opcode opcode, const std::string& key, const std::string& value = "", uint64_t ttlMs = 0) {
+  OperationResult run(Opcode opcode, const std::string& key, const std::string& value = "", uint64_t ttlMs = 0) {
     return run(operation(opcode, key, value, 0, ttlMs));
   }
 

@@ -8,7 +8,7 @@
 #include "../../commands/worker.h"
 #include "../../replication/installer.h"
 #include "check.h"
-#include "rows.h"
+#include "replica_sets.h"
 
 namespace check {
 
@@ -39,15 +39,15 @@ inline std::unique_ptr<Worker> openWorker(Memory& memory) {
 }
 
 // A memory with an epoch in which all slots have this row, such as "1 2 3". The cluster is new.
-inline std::unique_ptr<Memory> openMemory(const MemoryOptions& options, const std::string& row = "1",
+inline std::unique_ptr<Memory> openMemory(const MemoryOptions& options, const std::string& replicaSet = "1",
                                           uint64_t ms = START_MS) {
   Failure failure;
   std::unique_ptr<Memory> memory = Memory::create(options, &failure);
   if (memory == nullptr) printf("no memory: %s %s\n", failure.code, failure.message.c_str());
   CHECK(memory != nullptr);
   if (options.manualClock) memory->setClock(ms);
-  const auto rf = static_cast<uint32_t>(row.size() + 1) / 2;
-  henge::install(*memory, rows::epochOf(protocol::SLOTS, 1, rf, row).installation());
+  const auto rf = static_cast<uint32_t>(replicaSet.size() + 1) / 2;
+  henge::install(*memory, replica_sets::epochOf(protocol::SLOTS, 1, rf, replicaSet).installation());
   return memory;
 }
 
@@ -77,29 +77,33 @@ struct World {
   void advance(uint64_t by) {
     ms += by;
     memory->setClock(ms);
-    worker->beginChunk();
+    worker->beginTimeSlice();
   }
-  Answer run(const Operation& made) { return run(*worker, made); }
-  Answer run(Worker& with, Operation made) {
+  OperationResult run(const Operation& made) { return run(*worker, made); }
+  OperationResult run(Worker& with, Operation made) {
     with.prepare(&made, 1);
     return with.execute(made, out.data());
   }
-  Answer set(std::string_view key, std::string_view value, uint64_t ttlMs = 0, uint8_t flags = 0) {
+  OperationResult set(std::string_view key, std::string_view value, uint64_t ttlMs = 0, uint8_t flags = 0) {
     return run(operation(Opcode::SET, key, value, flags, ttlMs));
   }
-  Answer act(Opcode opcode, std::string_view key, uint8_t flags = 0) { return run(operation(opcode, key, {}, flags)); }
+  OperationResult act(Opcode opcode, std::string_view key, uint8_t flags = 0) {
+    return run(operation(opcode, key, {}, flags));
+  }
   // Returns the value, or "(none)".
   std::string get(std::string_view key) {
-    const Answer answer = act(Opcode::GET, key, Flag::WANT_META);
-    return answer.status == Status::OK ? std::string(out.data(), answer.valueBytes) : std::string("(none)");
+    const OperationResult result = act(Opcode::GET, key, Flag::WANT_META);
+    return result.status == Status::OK ? std::string(out.data(), result.valueBytes) : std::string("(none)");
   }
-  Answer increment(std::string_view key, int64_t delta, int64_t initial = 0) {
+  OperationResult increment(std::string_view key, int64_t delta, int64_t initial = 0) {
     Operation made = operation(Opcode::INCREMENT, key);
     made.delta = delta;
     made.initial = initial;
     return run(made);
   }
-  Answer append(std::string_view key, std::string_view value) { return run(operation(Opcode::APPEND, key, value)); }
+  OperationResult append(std::string_view key, std::string_view value) {
+    return run(operation(Opcode::APPEND, key, value));
+  }
   // Runs one step of a clear, or all of them; returns how many keys were deleted.
   uint32_t clearStep(std::string_view prefix, uint64_t* cursor, uint64_t* horizon) {
     uint64_t time = 0;

@@ -62,7 +62,7 @@ class ScriptRound final : public Job {
   void take(size_t, bool, std::string_view results) override {
     if (rest_ == nullptr) {
       result = takeResult(&results);
-      if (result.empty()) result = errorOf(Error::BAD_ANSWER);
+      if (result.empty()) result = errorOf(Error::BAD_RESPONSE);
     } else if (const Part text = firstOf(results); text.kind == Part::Kind::BYTES) {
       fetched_ = text.bytes;
     }

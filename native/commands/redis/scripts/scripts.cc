@@ -113,8 +113,8 @@ uint64_t Scripts::takeMicrosecond(uint64_t nowMs) {
   if (!isNear(us)) us = nowMs * 1'000;
   if (isNear(lastUs_)) us = std::max(us, lastUs_ + 1);
   Store& store = node_.worker.store();
-  const auto places = static_cast<uint64_t>(32 - __builtin_clz(store.side().header().places.load() | 1));
-  return lastUs_ = us + (store.place() + places - us % places) % places;
+  const auto workers = static_cast<uint64_t>(32 - __builtin_clz(store.side().header().workers.load() | 1));
+  return lastUs_ = us + (store.workerIndex() + workers - us % workers) % workers;
 }
 
 const Script* Scripts::findCompiled(std::string_view sha) {
@@ -183,7 +183,7 @@ void Scripts::evaluate(Transaction& keys, const Words& words, Results results) {
   if (script == nullptr) return keys.fail(error_);
   Caller caller(node_, keys, budget_);
   if (!caller.read(words[EvalWord::CALLER]) || caller.keyCount() > words.size() - EvalWord::KEYS)
-    return keys.fail(Error::BAD_ANSWER);
+    return keys.fail(Error::BAD_RESPONSE);
   ScriptRun run{caller, words};
   // The node's own generator begins alike on all nodes, and at every start.
   const uint64_t incarnation = node_.worker.view().header->constants.incarnation;

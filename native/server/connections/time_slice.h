@@ -16,13 +16,13 @@ constexpr uint32_t BEHIND = 4;  // the other node has a newer epoch; its frames 
 constexpr uint32_t WAIT = 8;    // requests wait for answers of other nodes or of JavaScript, which resume it
 }  // namespace OutputFlag
 
-struct Chunk {
+struct TimeSlice {
   // Operations prepared together. Prefetching pays most with 8 to 16, and less with 64.
   static constexpr size_t BATCH = 16;
   // No batch of requests begins later in a turn, whatever its budget. Some hundred ordinary ones take as long.
   static constexpr uint64_t SLICE_NS = 100'000;
 
-  Chunk(Clock itsClock, size_t itsFrameBytesMax) : clock(std::move(itsClock)), frameBytesMax(itsFrameBytesMax) {}
+  TimeSlice(Clock itsClock, size_t itsFrameBytesMax) : clock(std::move(itsClock)), frameBytesMax(itsFrameBytesMax) {}
 
   // Whether a further request may begin: the output has room for the largest answer, and the budget for more work.
   bool hasRoom() const { return static_cast<size_t>(end - out) >= frameBytesMax && !budget.isLow(); }

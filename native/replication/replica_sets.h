@@ -30,20 +30,22 @@ void changeSlots(View& view, Locker& locker, std::string_view slots, Change chan
 // Whether an acknowledgement of the row's entry with this role counts towards a level. While the list of members
 // changes, the old row counts until the slot is handed over or settled, and the new row from then on
 // (docs/internals/replication.md, rule 32).
-inline bool isVoterOf(const Row& row, uint8_t role, bool isSettled) {
-  const uint8_t leaders = row.entries[0].role;
-  if ((leaders & RowMark::HOME) != 0 && !isSettled) return roleOf(role) != RowRole::RECEIVER;
-  const bool isChanging = (leaders & (RowMark::HOME | RowMark::FORMER | RowMark::GOAL)) != 0;
-  return !isChanging || (role & RowMark::NEXT) != 0;
+inline bool isVoterOf(const ReplicaSet& replicaSet, uint8_t role, bool isSettled) {
+  const uint8_t leaders = replicaSet.replicas[0].role;
+  if ((leaders & ReplicaMark::HOME) != 0 && !isSettled) return roleOf(role) != ReplicaRole::RECEIVER;
+  const bool isChanging = (leaders & (ReplicaMark::HOME | ReplicaMark::FORMER | ReplicaMark::GOAL)) != 0;
+  return !isChanging || (role & ReplicaMark::NEXT) != 0;
 }
 
 inline bool isVoter(const View& view, uint16_t slot, uint8_t role) {
-  return isVoterOf(view.row(slot), role, (view.slots[slot].flags & SlotFlag::SETTLED) != 0);
+  return isVoterOf(view.replicaSet(slot), role, (view.slots[slot].flags & SlotFlag::SETTLED) != 0);
 }
 
-inline bool isGoal(const Row& row, int rank) { return rank > 0 && (row.entries[rank].role & RowMark::GOAL) != 0; }
+inline bool isGoal(const ReplicaSet& replicaSet, int rank) {
+  return rank > 0 && (replicaSet.replicas[rank].role & ReplicaMark::GOAL) != 0;
+}
 
 // Returns the peer's place in the table, and adds the peer if it has none. NO_PEER: there is no room for it.
-uint32_t addPeer(View& view, uint32_t place, uint16_t node);
+uint32_t addPeer(View& view, uint32_t workerIndex, uint16_t node);
 
 }  // namespace henge
