@@ -13,6 +13,7 @@ import { SimClient } from './world/client.js';
 import { keyInSlot } from './world/keys.js';
 import { type SimNode, SLOTS } from './world/node.js';
 import type { WorldOptions } from './world/parts.js';
+import { RedisConnection, type Reply } from './world/redis-connection.js';
 import { World } from './world/world.js';
 
 const PAGE = readFileSync(new URL('../../docs/concepts/guarantees.md', import.meta.url), 'utf8');
@@ -308,6 +309,72 @@ it.for([0, 1, 2])('calls wait for less than 0.2 s while node %i stops gracefully
   expect(hasStopped).toBe(true);
 });
 
+it.for([
+  { ack: 'all', rf: 3 },
+  { ack: 'quorum', rf: 4 },
+] as const)('a write at $ack of $rf copies fails as soon as the next leader has taken over', async ({ ack, rf }) => {
+  using story = await Story.begin({ nodes: rf + 1, rf });
+  const { world } = story;
+  const { network, schedule, nodes, registry } = world;
+  const [leader, next] = story.copiesOf(0) as [SimNode, SimNode];
+  // The leader is the last to learn of the change, and its write reaches replicas that follow the next one.
+  registry.faults.lateMs.set(leader.name, 50);
+  leader.stop(false, () => {});
+  await schedule.runUntil(schedule.nowMs + 1_000, () => world.layout.presentIn(0)[0] === next.member.number);
+  for (const { name } of nodes) network.direction(leader.name, name).cloggedUntilMs = schedule.nowMs + 100;
+  const { result } = await story.call((cache) => cache.set(KEY, 'new', { ack }));
+  const failedAtMs = schedule.nowMs;
+  expect(result).toMatchObject({ code: 'NOT_ENOUGH_REPLICAS', maybeApplied: true });
+  await story.wait(1_000);
+  const takenOver = world.notes.findLast((note) => note.includes(`${next.name} worker.taken-over`)) ?? '';
+  expect(Math.abs(failedAtMs - Number.parseFloat(takenOver))).toBeLessThan(100);
+});
+
+describe.for([100, 300])('a slow node with a round trip of %i ms fails no call whose deadline has', (roundTripMs) => {
+  /** Makes calls of each kind on all slots for a while. Each has its own key, so that none waits for another. */
+  async function failuresOf(story: Story, roundTrips: number): Promise<unknown> {
+    const deadlineMs = roundTrips * roundTripMs;
+    const { result } = await story.call(async (cache) => {
+      const failures = new Set<string>();
+      const calls: Promise<unknown>[] = [];
+      for (let turn = 0; turn < 24; turn++) {
+        const made = KEYS.flatMap((_, slot) => [
+          cache.set(keyInSlot(`one-${turn}`, slot), 1, { deadlineMs }),
+          cache.set(keyInSlot(`quorum-${turn}`, slot), 1, { ack: 'quorum', deadlineMs }),
+          cache.get(keyInSlot(`read-${turn}`, slot), { read: 'quorum', deadlineMs }),
+        ]);
+        calls.push(...made.map((call) => call.catch(({ code }: HengeError) => failures.add(code))));
+        await new Promise((resolve) => setTimeout(resolve, roundTripMs / 3));
+      }
+      await Promise.all(calls);
+      return [...failures];
+    });
+    return result;
+  }
+
+  async function begin(): Promise<Story> {
+    const story = await Story.begin();
+    const { network, registry } = story.world;
+    const [, { name }] = story.copiesOf(0) as [SimNode, SimNode];
+    for (const way of ['in', 'out'] as const) network.gate(name, way).delayMs = roundTripMs / 2;
+    registry.faults.lateMs.set(name, roundTripMs / 2);
+    return story;
+  }
+
+  it('three of them', async () => {
+    using story = await begin();
+    expect(await failuresOf(story, 3)).toEqual([]);
+  });
+
+  it('six of them, while it takes over from a node that stops', async () => {
+    using story = await begin();
+    const [leader, slow] = story.copiesOf(0) as [SimNode, SimNode];
+    leader.stop(false, () => {});
+    expect(await failuresOf(story, 6)).toEqual([]);
+    expect(story.world.layout.presentIn(0)[0]).toBe(slow.member.number);
+  });
+});
+
 it('a read waits for an earlier upload for half its deadline', async () => {
   using story = await Story.withoutRegistry({ statesValueLimit: true });
   onTestFinished(replaceEnvironment(story.world.random.fork()));
@@ -381,6 +448,21 @@ describe.for([3_000, 10_000])('with a lease of %i ms, the page has the default o
     const { result, tookMs } = await story.call(request);
     expect(result).toBeInstanceOf(Error);
     expectStated(row, tookMs);
+  });
+
+  it("a Redis command's wait for a leader", async () => {
+    using story = await Story.withoutRegistry({ ttlMs, redisAck: 'one' });
+    const { network, random } = story.world;
+    const [leader, entry] = story.copiesOf(0) as [SimNode, SimNode];
+    const connection = new RedisConnection(random.fork());
+    connection.open(network, 'redis-app', entry.redisAddress, () => {});
+    leader.crash(true);
+    await story.wait(10);
+    const { result, tookMs } = await story.call(
+      () => new Promise<readonly Reply[]>((done) => connection.send([{ commands: [['SET', KEY, 'new']], done }])),
+    );
+    expect(String(result)).toMatch(/ERR No node .*was not applied/);
+    expectStated('a [Redis command]', tookMs);
   });
 
   it('the time after which calls for a lost node fail at once', async () => {
