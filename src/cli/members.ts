@@ -34,6 +34,7 @@ const PROGRESS_MS_MAX = 1_000;
 interface Options extends ClusterOptions {
   readonly wait: number;
   readonly cancel?: boolean;
+  readonly ifMember?: boolean;
   readonly yes?: boolean;
 }
 
@@ -61,7 +62,8 @@ function defineDrain(command: Command): void {
 }
 
 function defineRemove(command: Command): void {
-  clusterCommand(command.argument('<node...>'), remove, [
+  command.argument('<node...>').option('--if-member', 'succeed also if a node is not a member');
+  clusterCommand(command, remove, [
     'henge remove node-2 # node-2 is dead; use henge drain for a node that still answers',
   ]);
 }
@@ -75,6 +77,8 @@ function defineWeight(command: Command): void {
 }
 
 const isQuiet = ({ next }: Topology): boolean => next === undefined;
+const isListed = ({ members, gone = [] }: Topology, name: string): boolean =>
+  members.some((member) => member.name === name) || gone.includes(name);
 
 async function drain(name: string, options: Options): Promise<void> {
   const isBack = options.cancel === true;
@@ -87,9 +91,7 @@ async function drain(name: string, options: Options): Promise<void> {
 async function remove(names: readonly string[], options: Options): Promise<void> {
   const commands = names.map((member) => ({ kind: 'remove', member }) as const);
   const areRemoved = (topology: Topology): boolean =>
-    isQuiet(topology) &&
-    !topology.members.some(({ name }) => names.includes(name)) &&
-    !names.some((name) => topology.gone?.includes(name));
+    isQuiet(topology) && !names.some((name) => isListed(topology, name));
   const { where, outcome } = await changeMembers(commands, areRemoved, options);
   print(`${names.join(' and ')} ${names.length === 1 ? 'is' : 'are'} out of ${where} ${outcome}`);
 }
@@ -106,16 +108,17 @@ async function weigh(name: string, weight: number, options: Options): Promise<vo
  * @throws Failure if a command names no member, or the change is cancelled or not over in time
  */
 function changeMembers(
-  commands: readonly MemberCommand[],
+  wanted: readonly MemberCommand[],
   isOver: (topology: Topology) => boolean,
   options: Options,
 ): Promise<{ readonly where: string; readonly outcome: string }> {
   return withCluster(options, async (cluster) => {
     const topology = await topologyOf(cluster);
-    const { members, gone = [] } = topology;
-    const known = new Set([...members.map(({ name }) => name), ...gone]);
-    const unknown = commands.find(({ member }) => !known.has(member));
-    if (unknown !== undefined) throw new Failure(`there is no node ${unknown.member}`);
+    const { members } = topology;
+    const unknown = wanted.find(({ member }) => !isListed(topology, member));
+    if (unknown !== undefined && options.ifMember !== true) throw new Failure(`there is no node ${unknown.member}`);
+    const commands = wanted.filter(({ member }) => isListed(topology, member));
+    if (commands.length === 0) return { where: clusterName(topology, options.seeds), outcome: 'already' };
     const warnings = await warningsOf(cluster, topology, commands);
     printWarnings(warnings);
     if (options.yes !== true) await askForConsent(warnings);
@@ -125,7 +128,14 @@ function changeMembers(
       members.filter(({ name }) => !named.includes(name)),
     );
     const accepted = new Map<MemberCommand, RebalanceStatus>();
-    for (const command of commands) accepted.set(command, await tellCluster(cluster, command));
+    for (const command of commands) {
+      try {
+        accepted.set(command, await tellCluster(cluster, command));
+      } catch (error) {
+        // The cluster may have given the node up in the meantime.
+        if (command.kind !== 'remove' || isListed(await topologyOf(cluster), command.member)) throw error;
+      }
+    }
     const startedAtMs = performance.now();
     const why = await waitUntil(cluster, { isOver, accepted }, options.wait, named);
     const took = `after ${((performance.now() - startedAtMs) / 1_000).toFixed(1)} s`;

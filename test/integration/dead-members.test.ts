@@ -88,6 +88,27 @@ describe('a member that dies for good', () => {
     expect(await missing(client)).toBe(0);
   });
 
+  test('is removed by the step that henge init prints, also if the cluster has given it up', {
+    timeout: TIMEOUT_MS,
+  }, async () => {
+    using folder = scratch();
+    const init = (...words: string[]) => henge(['init', ...words, '--dir', `${folder.path}/cluster`, '--json']);
+    await init(...[...'abcde'].map((name, at) => `${name}=192.0.2.${at + 1}`));
+    const { steps } = JSON.parse((await init('--forget', 'c,d')).stdout) as { steps: string[] };
+    const [, ...step] = steps.find((line) => line.startsWith('henge remove'))?.split(' ') ?? [];
+    // Of the two, only c is still a member.
+    await using cluster = await TestCluster.start('abc', ...QUICK, '--grace=10m');
+    await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 5_000 });
+    const run = (words: string[]) => henge([...words, '--seeds', cluster.node('a').address]);
+    expect(await run(step)).toMatchObject({ status: 1, stderr: expect.stringContaining('henge drain c') });
+
+    cluster.node('c').killAll();
+    expect(await run(['remove', 'cc'])).toMatchObject({ status: 1, stderr: expect.stringContaining('no node cc') });
+    expect(await run(step)).toMatchObject({ status: 0 });
+    await becomes(client, 'ab');
+    expect(await run(step)).toMatchObject({ status: 0, stdout: expect.stringMatching(/are out of .* already/) });
+  });
+
   test('can be removed by an operator, and joins like a new node when it is back', {
     tags: ['smoke'],
     timeout: TIMEOUT_MS,

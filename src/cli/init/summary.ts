@@ -92,7 +92,7 @@ function stepsOf(folder: Folder, { added, forgotten, joining, layout }: Change, 
     ]),
     ...added.filter((machine) => !joining.includes(machine)).map((machine) => install(machine)),
     `. ${pathOf('admin.env')}`,
-    ...(gone.length > 0 ? [`henge remove ${gone.map(({ name }) => name).join(' ')}  # unless it has left`] : []),
+    ...(gone.length > 0 ? [`henge remove --if-member ${gone.map(({ name }) => name).join(' ')}`] : []),
     // An installation may restart a node, whose items must have other copies then.
     ...updated.flatMap((machine) => ['henge status  # go on when all nodes are in', install(machine)]),
     'henge status',
