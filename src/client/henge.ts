@@ -49,7 +49,7 @@ export interface HengeEvents {
   forwarding: [nodeName: string, seed: string, cause: HengeError | undefined];
   /** A node that a seed forwarded to is reached directly again. */
   direct: [nodeName: string];
-  /** Number of reads that replicas answered because the leader could not, since the last such event. */
+  /** Number of reads that replicas served because the leader could not, since the last such event. */
   degraded: [count: number];
   /** getOrSet returned a loaded value that the cache did not store: it was too large, or no node was reachable. */
   unstored: [key: Key, error: HengeError];
@@ -78,7 +78,7 @@ export interface HengeMetrics {
   readonly unstored: number;
   /** Loads that failed behind a stale value: see the event `refreshFailed`. */
   readonly refreshFailed: number;
-  /** Reads that the near cache answered (hits), and those that went to a node (misses). */
+  /** Reads that the near cache served (hits), and those that went to a node (misses). */
   readonly near: NearCounts;
   /** Locks that are held and waited for, and how others have ended. */
   readonly locks: LockCounts;
@@ -179,7 +179,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
   constructor(options?: ConnectOptions);
   /** The same with a URL: 'henge://user:password@a:7411,b:7411', or 'henges://...' for TLS. */
   constructor(url: string | undefined, options?: ConnectOptions);
-  /** @internal For `henge/testing`, which passes a fleet without a network. */
+  /** @internal For `henge/testing`, which passes a request router without a network. */
   constructor(options: ConnectOptions, makeRouter: RouterMaker, makeCarrier?: CarrierMaker);
   constructor(first?: string | ConnectOptions, second?: ConnectOptions | RouterMaker, makeCarrier?: CarrierMaker) {
     const [more, makeRouter] = typeof second === 'function' ? [undefined, second] : [second, connectedRouter];
@@ -205,8 +205,8 @@ export class Henge extends Keyspace implements AsyncDisposable {
   }
 
   /**
-   * Makes a client and waits until one of the seeds has answered, and the other nodes that respond are connected.
-   * @throws HengeError INVALID_ARGUMENT; UNREACHABLE when no seed answers within `connectDeadlineMs`
+   * Makes a client and waits until one of the seeds has responded, and the other nodes that respond are connected.
+   * @throws HengeError INVALID_ARGUMENT; UNREACHABLE when no seed responds within `connectDeadlineMs`
    */
   static connect(options?: ConnectOptions): Promise<Henge>;
   static connect(url: string | undefined, options?: ConnectOptions): Promise<Henge>;
@@ -309,8 +309,8 @@ export class Henge extends Keyspace implements AsyncDisposable {
   }
 
   /**
-   * Checks whether calls can be served now: every slot has a leader that answers and accepts writes. An outage does not
-   * reject the promise; the result describes it.
+   * Checks whether calls can be served now: every slot has a leader that responds and accepts writes. An outage does
+   * not reject the promise; the result describes it.
    * @throws HengeError INVALID_ARGUMENT
    */
   async health(options: Pick<CallOptions, 'deadlineMs'> = {}): Promise<Health> {
@@ -324,14 +324,14 @@ export class Henge extends Keyspace implements AsyncDisposable {
   }
 
   /**
-   * Sends an operator's command to a node, and resolves to the answer (docs/internals/protocol.md). Not for
+   * Sends an operator's command to a node, and resolves to the response (docs/internals/protocol.md). Not for
    * applications.
    */
   async operate(nodeName: string, command: object, deadlineMs: number): Promise<unknown> {
     return this.#askNode(nodeName, rawDraft(Opcode.OPERATE, deadlineMs, Buffer.from(JSON.stringify(command))));
   }
 
-  /** Sends a request whose answer is JSON. */
+  /** Sends a request whose response is JSON. */
   async #askNode(nodeName: string, draft: Draft): Promise<unknown> {
     if (this.#router.isClosing) throw closedError();
     const response = (await this.#router.issueTo(nodeName, draft)) as ResponseFrame;

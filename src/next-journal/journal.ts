@@ -5,8 +5,8 @@
  * judges the others: the pages of the build, and the local copies during an outage.
  *
  * It is text that grows by appends. A line is a row of a ledger, or a span of the namespace's clock for which the
- * journal has every invalidation. An invalidation that is not in the journal leaves a gap between the spans, whether
- * its process died, runs an older adapter, or the key was evicted. The journal vouches for nothing from before a gap.
+ * journal has every invalidation. An invalidation that is not in the journal leaves a hole between the spans, whether
+ * its process died, runs an older adapter, or the key was evicted. The journal vouches for nothing from before a hole.
  *
  * Each region has its own journal. The relay adds the invalidations that come from other regions.
  */
@@ -27,7 +27,7 @@ const INVALIDATION_MS = 2_000;
 const APPEND_MS = 1_000;
 /** An instance misses the invalidations of this long before an outage. */
 const POLL_MS = 250;
-/** A younger gap may be an invalidation that is under way. A reader waits for it, at most this often. */
+/** A younger hole may be an invalidation that is under way. A reader waits for it, at most this often. */
 const HOLE_YOUNG_MS = 2_000;
 const HOLE_WAITS_MAX = 10;
 const HOLE_WAIT_MS = 25;
@@ -109,7 +109,7 @@ export class Journal {
     return stamp;
   }
 
-  /** The verdict on a value that was current at `since`, as of the last sync. A gap up to `checkedAt` is harmless. */
+  /** The verdict on a value that was current at `since`, as of the last sync. A hole up to `checkedAt` is harmless. */
   judge(tags: readonly string[], since: number, checkedAt = 0): Verdict {
     return Math.max(since, checkedAt) >= this.#vouchesSince ? this.ledger.judge(tags, since, now()) : 'dead';
   }
@@ -218,7 +218,7 @@ export class Journal {
       // A set would compress the text, and nothing could be appended to it.
       await keys.append(JOURNAL_KEY, textOf([...ledger.rows, ...kept]), options);
     } catch {
-      // This leaves a gap, which is safe. The invalidation itself must go on.
+      // This leaves a hole, which is safe. The invalidation itself must go on.
     }
   }
 }
@@ -235,7 +235,7 @@ function parseInto(ledger: Ledger, text: string): Span[] {
   return spans;
 }
 
-/** Only the last spans matter. More than one is kept, since an invalidation under way may close a gap. */
+/** Only the last spans matter. More than one is kept, since an invalidation under way may close a hole. */
 const SPANS_MAX = 64;
 
 function joined(spans: readonly Span[]): Span[] {
@@ -248,6 +248,6 @@ function joined(spans: readonly Span[]): Span[] {
   return result.slice(-SPANS_MAX);
 }
 
-/** The end of the last gap up to `clockMs`. */
+/** The end of the last hole up to `clockMs`. */
 const completeSince = (spans: readonly Span[], clockMs: number): number =>
   spans.find(([from, to]) => from <= clockMs && clockMs <= to)?.[0] ?? clockMs;

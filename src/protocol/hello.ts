@@ -1,5 +1,5 @@
 /**
- * The first frame of a connection and its answer. They settle which kind of peer speaks, the version of the protocol,
+ * The first frame of a connection and its response. They settle which kind of peer speaks, the version of the protocol,
  * its features, and the limits. In between, users and nodes prove who they are (password.ts).
  *
  * The dialer offers a range of versions and a set of features. The node picks the highest common version and the common
@@ -89,7 +89,7 @@ export function helloResponseExtras(response: HelloResponse): Buffer {
   return Buffer.concat([extras, Buffer.from(clusterId, 'hex')]);
 }
 
-/** Reads the extras of the answer to a HELLO; undefined when they are too short to be one. */
+/** Reads the extras of the response to a HELLO; undefined when they are too short to be one. */
 export function readHelloResponse(extras: Buffer): HelloResponse | undefined {
   if (extras.length < HELLO_ANSWER_BYTES) return undefined;
   const features = extras.length < CLUSTER_ID_AT ? 0 : extras.readUInt32LE(HELLO_ANSWER_BYTES);

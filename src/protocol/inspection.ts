@@ -15,7 +15,7 @@ export function commonPrefixes(a: readonly string[], b: readonly string[]): stri
   return both.filter((one) => !both.some((other) => other !== one && one.startsWith(other)));
 }
 
-/** The kinds of OPERATE that any worker answers for its own node, within the rights of the user. */
+/** The kinds of OPERATE that any worker serves for its own node, within the rights of the user. */
 export const INSPECTIONS: readonly unknown[] = [
   'usage',
   'causes',
@@ -25,5 +25,5 @@ export const INSPECTIONS: readonly unknown[] = [
   'refusals',
   'hash-tag',
 ];
-/** Their answers may exceed a node's largest frame, which follows `--max-value`. */
+/** Their responses may exceed a node's largest frame, which follows `--max-value`. */
 export const REPORT_BYTES_MAX = 32 * 2 ** 20;

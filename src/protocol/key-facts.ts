@@ -1,4 +1,4 @@
-/** A node's answer to OPERATE's question `explain`, which names keys in base64: what it knows of each of them. */
+/** A node's response to OPERATE's question `explain`, which names keys in base64: what it knows of each of them. */
 import type { MissCause } from './inspection.js';
 import type { Version } from './version.js';
 

@@ -17,7 +17,7 @@ import {
 
 /** The columns whose values are words. Each becomes an enum in C++. */
 export const ENUMS = {
-  /** The part of a node that runs a request. An entry forwards OPERATION, WALK and NOOP. */
+  /** The part of a node that runs a request. A forwarder passes on OPERATION, WALK and NOOP. */
   RequestKind: [
     /** An invalid frame: it gets an error message, and its connection is closed. */
     'BROKEN',
@@ -36,7 +36,7 @@ export const ENUMS = {
     'WALK',
     'WATCH',
     'CHANNEL',
-    /** JavaScript answers. */
+    /** JavaScript responds. */
     'CONTROL',
   ],
   /** Whether a frame has a key, or a value. */

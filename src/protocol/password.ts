@@ -39,7 +39,7 @@ export interface UserHello {
   readonly user: string;
 }
 
-/** A node's answer to that hello. */
+/** A node's response to that hello. */
 export interface UserChallenge {
   readonly nonce: Buffer;
   readonly salt: Buffer;
@@ -71,7 +71,7 @@ export function userChallenge({ nonce, salt, iterations }: UserChallenge): Buffe
   return Buffer.concat([nonce, salt, count]);
 }
 
-/** Reads the extras of a node's answer to HELLO; undefined when it asks for no proof. */
+/** Reads the extras of a node's response to HELLO; undefined when it asks for no proof. */
 export function readUserChallenge(extras: Buffer): UserChallenge | undefined {
   if (extras.length !== CHALLENGE_BYTES) return undefined;
   const iterations = extras.readUInt32LE(NONCE_BYTES + SALT_BYTES);

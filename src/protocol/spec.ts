@@ -18,7 +18,7 @@ export const Feature = {
   PROTECT: 0x01,
   /** Between nodes: the opcode CENSUS. */
   CENSUS: 0x02,
-  /** The answer to HELLO names the node's cluster. */
+  /** The response to HELLO names the node's cluster. */
   CLUSTER_ID: 0x04,
   /** A user's proof over TLS may cover the node's certificate instead of exported keying material. */
   CERTIFICATE_BINDING: 0x08,
@@ -82,53 +82,55 @@ export const Opcode = {
 
   /**
    * A write, from the node that leads the slot. Extras: ReplicateExtras. Key and value; of a tombstone the key is
-   * empty. Request ids on a link count up by one; one OK answers all frames up to its id that were not answered
-   * otherwise. Answers: OK applied or superseded, STALE the sender does not lead the slot here, NEED_FULL,
+   * empty. Request ids on a link count up by one; one OK responds to all frames up to its id that got no response
+   * otherwise. Responses: OK applied or superseded, STALE the sender does not lead the slot here, NEED_FULL,
    * OUT_OF_MEMORY, BUSY.
    */
   REPLICATE: 0x40,
   /**
    * Some of a node's items, for a copy that lacks them. Extras: u32 epoch. Value: item records
-   * (docs/internals/protocol.md). Answers: OK, even if there was no room for some of them; BUSY; STALE. The OK may have
-   * a value: u32 nanoseconds from this batch to the next one of a move. The OK to an empty value may have the worker's
-   * load instead: u64 nanoseconds that its I/O thread was busy, u64 requests served.
+   * (docs/internals/protocol.md). Responses: OK, even if there was no room for some of them; BUSY; STALE. The OK may
+   * have a value: u32 nanoseconds from this batch to the next one of a move. The OK to an empty value may have the
+   * worker's load instead: u64 nanoseconds that its I/O thread was busy, u64 requests served.
    */
   ITEMS: 0x41,
   /**
    * Asks whether a copy has a version of a key. Extras: u32 epoch, u16 slot, u16 zero, 16 version (zero: none). Key.
-   * Answer: OK the copy has that version, or has nothing if the version is zero; VERSION_MISMATCH it has an older one,
-   * or none; EXISTS it has a newer one, which is in the value as an item record; STALE.
+   * Response: OK the copy has that version, or has nothing if the version is zero; VERSION_MISMATCH it has an older
+   * one, or none; EXISTS it has a newer one, which is in the value as an item record; STALE.
    */
   QUERY: 0x42,
   /**
-   * Extras: u32 epoch, u8 the sender waits to be declared in sync (in an answer), u8 the receiver has all that the
+   * Extras: u32 epoch, u8 the sender waits to be declared in sync (in a response), u8 the receiver has all that the
    * sender wrote in earlier epochs, u8 the sender reads withheld slots, u8 zero, u64 ms of the store's clock, u64 ms of
-   * the machine's, u64 watermark ms. Key: incarnation. Answer: the same extras; value: incarnation, and for such a
+   * the machine's, u64 watermark ms. Key: incarnation. Response: the same extras; value: incarnation, and for such a
    * sender a bitmap of the slots that it would be in sync in but for hidden items, if there are any.
    */
   HEARTBEAT: 0x43,
   /**
-   * "You are in sync in these slots." Extras: u32 epoch. Value: bitmap of slots. Answer's value: bitmap of those now in
-   * sync.
+   * "You are in sync in these slots." Extras: u32 epoch. Value: bitmap of slots. Response's value: bitmap of those now
+   * in sync.
    */
   SYNCED: 0x44,
   /**
    * "Send me your items of these slots." Extras: u32 epoch, u8 form of coverage, u8 1 if no call waits for the items,
-   * u8 x 2 zero, u64 since ms. Value: bitmap of slots. The items come as ITEMS on the asked node's own link. The answer
-   * comes when all were applied. Its value: bitmap of the slots for which the asked node was in sync when the former
-   * leader ended, then bitmap of the slots that it leads itself, then the coverage in that or a lower form
+   * u8 x 2 zero, u64 since ms. Value: bitmap of slots. The items come as ITEMS on the asked node's own link. The
+   * response comes when all were applied. Its value: bitmap of the slots for which the asked node was in sync when the
+   * former leader ended, then bitmap of the slots that it leads itself, then the coverage in that or a lower form
    * (cluster/worker/coverage.ts). Its extras: u64 ms; in the slots in sync the asked node has all that the former
    * leader wrote before that. STALE, BUSY.
    */
   PULL: 0x45,
   /**
-   * "Lead these slots." Extras: u32 epoch. Value: bitmap of slots, which their leader has given up. Answer's value:
+   * "Lead these slots." Extras: u32 epoch. Value: bitmap of slots, which their leader has given up. Response's value:
    * bitmap of the slots that the asked node leads now. STALE: it is in another epoch, and took none.
    */
   HANDOVER: 0x46,
-  /** Answer's value: JSON { incarnation, epoch, isFenced }. A worker answers, which shows that the data path runs. */
+  /**
+   * Response's value: JSON { incarnation, epoch, isFenced }. A worker responds, which shows that the data path runs.
+   */
   PROBE: 0x47,
-  /** Extras: u32 epoch. Value: slots, as text with commas. Answer's value: `sum items` for each, in the same form. */
+  /** Extras: u32 epoch. Value: slots, as text with commas. Response's value: `sum items` for each, in the same form. */
   DIGESTS: 0x48,
   /**
    * "I had all your items of these slots before I led them." Extras: u32 epoch. Value: bitmap of slots. The asked node
@@ -137,14 +139,14 @@ export const Opcode = {
   INHERITED: 0x49,
   /**
    * "Clients have used these items", from the node that leads their slots, so that replicas keep them too. Value: u64
-   * hash, u16 slot, u16 heat and u32 bytes of each. Answer's value: the same of those that the replica lacks and wants.
-   * The leader sends them as REPLICATE.
+   * hash, u16 slot, u16 heat and u32 bytes of each. Response's value: the same of those that the replica lacks and
+   * wants. The leader sends them as REPLICATE.
    */
   USED: 0x4a,
   /**
    * "How many records do you hold?" Extras: u32 epoch. Value: pairs of a u16 segment and a u16 mask of its slots.
-   * Answer's extras: u32 items and tombstones in these slots, u32 the node's count of expired and cleared items, u8
-   * its memory is full, u8 x 3 zero. Answer's value, which older releases leave out: u64 free bytes, u32 pairs
+   * Response's extras: u32 items and tombstones in these slots, u32 the node's count of expired and cleared items, u8
+   * its memory is full, u8 x 3 zero. Response's value, which older releases leave out: u64 free bytes, u32 pairs
    * that a request should have at most. A node that leaves it out takes 16. STALE.
    */
   CENSUS: 0x4b,
@@ -152,7 +154,7 @@ export const Opcode = {
   TASKS: 0x4c,
   /**
    * A round of a clear: native/replication/clearing.h. Extras: u32 epoch, u32 known epoch (as in CLEAR_MARKS), u64
-   * time, u8 round, u8 what is spared (1: the Redis databases from 1 on, 2: local keys). Key: the prefix. Answer's
+   * time, u8 round, u8 what is spared (1: the Redis databases from 1 on, 2: local keys). Key: the prefix. Response's
    * value: u64 time of the asked node's mark. NOT_READY, STALE.
    */
   CLEAR_ROUND: 0x4d,
@@ -212,7 +214,7 @@ export const Purpose = {
   WAS_STALE: 5,
   /** The chunks of the value were gone. */
   WAS_BROKEN: 6,
-  /** The near cache has answered 2^count reads of such keys. The count is below 16. */
+  /** The near cache has served 2^count reads of such keys. The count is below 16. */
   NEAR_HITS: 7,
   /** A whole byte, plus a count below 8: 32 × 2^count more callers have shared a read with APP. */
   SHARED: 0x87,
@@ -222,7 +224,7 @@ export const Purpose = {
   COUNT_SHIFT: 3,
 } as const;
 
-/** What an entry of a note, or of the log for other regions, stands for: docs/internals/protocol.md, "Regions". */
+/** The meaning of a record of a note, or of the log for other regions: docs/internals/protocol.md, "Regions". */
 export const NoteKind = { SET: 0, CHANGE: 1, TAG: 2, CLEAR: 3, CLEAR_ALL: 4, GAP: 5 } as const;
 
 /** docs/internals/protocol.md, section 6. */
@@ -252,7 +254,7 @@ export const Status = {
   NOT_TEXT: 0x12,
   PROTECTED_FULL: 0x13,
   IN_DOUBT: 0x14,
-  /** From an entry: the node that would run the request lacks its feature. */
+  /** From a forwarder: the node that would run the request lacks its feature. */
   UNSUPPORTED: 0x15,
   /** LOCK: the lock is free, but its queue may have tickets. */
   QUEUED: 0x16,
@@ -299,7 +301,7 @@ export const Encoding = {
   COMPRESSION_MASK: 0xf0,
 } as const;
 
-/** Sizes of Meta, of a version, and of the extras of a hello and of its answer (docs/internals/protocol.md). */
+/** Sizes of Meta, of a version, and of the extras of a hello and of its response (docs/internals/protocol.md). */
 export const META_BYTES = 24;
 export const VERSION_BYTES = 16;
 export const HELLO_BYTES = 12;
@@ -318,7 +320,7 @@ export const REPLICATE_BYTES = 40;
 export const CLEAR_ROUND_BYTES = 18;
 /** A clear mark: u64 hash of the prefix, u64 time, u32 epoch, u16 length of the prefix, u16 as in CLEAR_ROUND. */
 export const CLEAR_MARK_BYTES = 24;
-/** Horizons with a meaning, in the answer to the first step of a CLEAR: docs/internals/protocol.md, section 4. */
+/** Horizons with a meaning, in the response to the first step of a CLEAR: docs/internals/protocol.md, section 4. */
 export const Horizon = { ALL_MARKED: 1, SOME_MARKED: 2 } as const;
 /** Bytes of each item in a USED frame. */
 export const USE_BYTES = 16;

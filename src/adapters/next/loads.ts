@@ -1,7 +1,7 @@
 /**
  * Finds out when the load after a miss ends. Next tells a handler only of loads that it stores, and a fetch that
- * answers 404 or a page that throws is not stored. A fetch ends when Next unlocks its key, and any other load with its
- * request.
+ * responds with 404 or a page that throws is not stored. A fetch ends when Next unlocks its key, and any other load
+ * with its request.
  *
  * The lock and the request are Next's internals. If they are not found, a lease ends by its age.
  */

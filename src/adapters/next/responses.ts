@@ -119,8 +119,8 @@ export class ResponseCache {
   }
 
   /**
-   * With `fallback: true`, Next answers a miss with a placeholder, and the browser asks for the data afterwards. This
-   * request does not store the page, so nobody must wait for it.
+   * With `fallback: true`, Next responds to a miss with a placeholder, and the browser asks for the data afterwards.
+   * This request does not store the page, so nobody must wait for it.
    */
   async #getFallback(cacheKey: string, context: ReadContext): Promise<ResponseEntry | undefined> {
     const key = missedPages.get(this.#headers);

@@ -19,7 +19,7 @@ export function stalePage(entry: ResponseEntry): ResponseEntry {
 
 /**
  * A page that is being rendered may join another request's read, and then takes the result and its lifetime unchecked.
- * With the shortest lifetime such a page is soon rendered again. Next's own -1 would make it answer 500.
+ * With the shortest lifetime such a page is soon rendered again. Next's own -1 would make it respond with 500.
  */
 export function staleFunction(entry: FunctionEntry): FunctionEntry {
   return { ...entry, revalidate: Math.min(entry.revalidate, 1), timestamp: Math.min(entry.timestamp, now() - 1_001) };

@@ -153,7 +153,7 @@ export class Store {
   }
 
   async #write(key: string, value: object, { ttlMs, tags, startedAt }: Writing, stamp?: Stamp): Promise<void> {
-    // While the cluster answers, the copy must not outlast an invalidation that ends the entry.
+    // While the cluster responds, the copy must not outlast an invalidation that ends the entry.
     const isConnected = this.#cluster?.breaker.isOpen === false;
     const since = isConnected ? (stamp ? timeOfStamp(stamp) : 0) : this.#sinceOf(stamp, startedAt);
     const times = { since, seenAt: startedAt, expiresAt: now() + ttlMs };

@@ -4,7 +4,7 @@ import type { Warnings } from '../base/warnings.js';
 
 export const NEXT: Supported = { name: 'next', from: '16.4.0', below: '16.6.0' };
 
-/** Before 16.4 Next ignores stored lifetimes, and answers some misses with 404. @throws Error */
+/** Before 16.4 Next ignores stored lifetimes, and responds to some misses with 404. @throws Error */
 export function refuseOldNext(): void {
   const version = versionOfNext();
   if (version === undefined || !isBefore(version, NEXT.from)) return;

@@ -94,7 +94,7 @@ const PROTECT_MS_MAX = 1_000;
 const DEADLINE_MARGIN_MS = 1_000;
 /** About 2 MB of ids. The oldest is forgotten. */
 const EXPOSED_MAX = 20_000;
-/** After an older node has refused a touch, renewals are writes for so long. Behind an entry a try costs a trip. */
+/** After an older node has refused a touch, renewals are writes for so long. Behind a forwarder a try costs a trip. */
 const TOUCH_RETRY_MS = 10_000;
 /** A read with a level bypasses the near cache. */
 const FOR_VISITOR = { read: 'primary' } as const;
@@ -126,7 +126,7 @@ export class SessionRecords {
 
   /** Reads a session for a visitor who has come back. */
   async load(id: string): Promise<Loaded | undefined> {
-    // An app may answer without waiting for its save or logout. The caller of that write gets its error.
+    // An app may respond without waiting for its save or logout. The caller of that write gets its error.
     if (this.#writes.size > 0 && this.#writes.has(id)) await this.#writes.get(id)?.catch(() => {});
     const stored = await this.#read(id, FOR_VISITOR);
     const loaded = this.#sessionIn(stored);

@@ -61,7 +61,7 @@ export class ProtectedShare {
     await Promise.all(names.map((name) => this.#measureNode(name)));
   }
 
-  /** Each answer counts at once, because another node may be slow. */
+  /** Each response counts at once, because another node may be slow. */
   async #measureNode(name: string): Promise<void> {
     const { protectedBytes, protectedBytesMax, protectedReserveBytes = 0 } = await this.#client.stats(name);
     // A node that cannot protect has none of these figures.

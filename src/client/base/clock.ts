@@ -1,19 +1,19 @@
 /**
- * The client's turns of the event loop, and its time for judging nodes. While this process computes, it reads no
- * answers, so that time says nothing about nodes: none may look dead because nobody looked. Deadlines are real time
+ * The client's event-loop iterations, and its time for judging nodes. While this process computes, it reads no
+ * responses, so that time says nothing about nodes: none may look dead because nobody looked. Deadlines are real time
  * (deadlines.ts).
  */
 
 import { eventLoop, setTimeout } from './timers.js';
 
 /**
- * Rejects in a later turn of the event loop. If errors came at once, a caller that retries in a loop would block the
- * event loop, and the client could never reconnect.
+ * Rejects in a later iteration of the event loop. If errors came at once, a caller that retries in a loop would block
+ * the event loop, and the client could never reconnect.
  */
 export const rejectLater = (error: Error): Promise<never> =>
   new Promise((_, reject) => eventLoop.setImmediate(reject, error));
 
-/** Runs when the sockets have been polled. The first turn may be past its poll already. */
+/** Runs when the sockets have been polled. The first iteration may be past its poll already. */
 export const afterReading = (run: () => void): void => eventLoop.setImmediate(() => eventLoop.setImmediate(run));
 
 /** Longest time that counts between two ticks. They are 10 ms apart, and some more in a busy process. */

@@ -7,7 +7,7 @@
  *
  * One poll is too little if the block kept a request from being sent, if the responses exceed the socket's buffer, or
  * if the call takes a further request. So a deadline that passes during a block gets a grace period: the time that it
- * lost, but at most half as long as the block. It gets only one, so a row of slow turns does not stretch it.
+ * lost, but at most half as long as the block. It gets only one, so a series of slow iterations does not stretch it.
  */
 
 import { SteadyClock } from './clock.js';
@@ -19,7 +19,7 @@ export const SWEEP_MS = 10;
 export const SILENT_MS_MIN = 250;
 /** A timer that is later than this was blocked. */
 const JITTER_MS_MAX = 10;
-/** A longer turn is a pause, in which a failover may have happened. */
+/** A longer iteration is a pause, in which a failover may have happened. */
 const USUAL_ITERATION_MS_MAX = 500;
 /** Enough to connect to a cluster, or to read some hundred megabytes. */
 export const GRACE_MS_MAX = 500;
@@ -43,9 +43,9 @@ export class Deadlines {
   readonly steady: SteadyClock;
   /** The sockets were polled after this time. No later deadline is overdue. */
   polledAt = 0;
-  /** Number of checks that came late, because a turn of the event loop was slow. */
+  /** Number of checks that came late, because an iteration of the event loop was slow. */
   slowIterations = 0;
-  /** How long the turn before this sweep took; 0 unless it was slow. */
+  /** How long the iteration before this sweep took; 0 unless it was slow. */
   slowIterationMs = 0;
   /** The blocks whose grace periods may not have ended. */
   #blocks: readonly Block[] = [];
@@ -90,17 +90,19 @@ export class Deadlines {
     return endsAt - nowMs;
   }
 
-  /** The sockets were polled after the deadline, and its grace period is over. That takes two slow turns at most. */
+  /**
+   * The sockets were polled after the deadline, and its grace period is over. That takes two slow iterations at most.
+   */
   isOverdue(deadlineAt: number): boolean {
     return deadlineAt <= this.polledAt && withGrace(deadlineAt, this.#blocks) <= this.#sweptAt;
   }
 
-  /** The sockets were polled after the grace period too. That takes three slow turns at most. */
+  /** The sockets were polled after the grace period too. That takes three slow iterations at most. */
   isLongOverdue(deadlineAt: number): boolean {
     return withGrace(deadlineAt, this.#blocks) <= this.polledAt;
   }
 
-  /** The age of the last poll, beyond the time that a turn of this event loop takes anyway. */
+  /** The age of the last poll, beyond the time that an iteration of this event loop takes anyway. */
   get unreadMs(): number {
     return this.now() - this.polledAt - Math.min(this.#lateMs, USUAL_ITERATION_MS_MAX);
   }
@@ -120,7 +122,7 @@ export class Deadlines {
     }
     this.#tickedAt = nowMs;
     this.steady.tick(true);
-    // A timer that began after the poll would miss every other slow turn.
+    // A timer that began after the poll would miss every other slow iteration.
     this.#timer?.refresh();
     eventLoop.setImmediate(this.#afterPoll, nowMs, lateMs);
   };

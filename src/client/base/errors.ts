@@ -62,7 +62,8 @@ const IS_RETRYABLE = {
  * - `PROTECTED_FULL`: the write would take the node beyond its limit of protected bytes, and did not run.
  * - `UNSUPPORTED`: the node's release lacks an option of the call, which was not sent; no node within reach has
  *   channels; or a watch cannot begin, because a seed of an older release forwards to some node.
- * - `NOT_READY`: at the deadline the key's leader was still taking over, fenced, or gone, and no replicas could answer.
+ * - `NOT_READY`: at the deadline the key's leader was still taking over, fenced, or gone, and no replicas
+ *   could respond.
  *   A write did not run.
  * - `NOT_ENOUGH_REPLICAS`: too few copies acknowledged the write in time; or, if `maybeApplied` is false, too
  *   few copies were reachable for the requested level, and nothing was done.

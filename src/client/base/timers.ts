@@ -93,7 +93,7 @@ function realSetImmediate(): Defer {
     : (run, ...values) => void nextIteration().then(() => run(...values));
 }
 
-/** Turns of the event loop. The simulator replaces them. */
+/** Iterations of the event loop. The simulator replaces them. */
 export const eventLoop = { nextTick: realNextTick(), setImmediate: realSetImmediate() };
 
 /**

@@ -1,8 +1,8 @@
 /**
- * One request: its content (Draft), and its state until it is answered (Call).
+ * One request: its content (Draft), and its state until its response comes (Call).
  *
- * A call's frame stays in its chunk until the answer has come. A request that did not run can then be sent again byte
- * for byte, even if the caller has changed the value meanwhile.
+ * A call's frame stays in its frame buffer until the response has come. A request that did not run can then be sent
+ * again byte for byte, even if the caller has changed the value meanwhile.
  */
 
 import {
@@ -18,7 +18,7 @@ import {
 import type { Key } from '../base/key.js';
 import { type Destination, requestError } from './request-error.js';
 
-/** The result that the caller gets from an answer (response.ts). */
+/** The result that the caller gets from a response (response.ts). */
 export const ResultKind = {
   VALUE: 0,
   ENTRY: 1,
@@ -32,7 +32,7 @@ export const ResultKind = {
   NUMBER: 7,
   BIGINT: 8,
   LENGTH: 9,
-  /** The whole answer, as a ResponseFrame. */
+  /** The whole response, as a ResponseFrame. */
   RAW: 10,
   /** The same, also if the key is missing: for one part of a read that asks several copies. */
   PART: 11,
@@ -46,7 +46,7 @@ export const ResultKind = {
   FOUND_BYTES: 15,
   /** A valid value without its tags, undecoded (Found). Only for Reads.open. */
   ENCODED: 16,
-  /** The whole answer, also if the key is missing or a write's condition did not hold. */
+  /** The whole response, also if the key is missing or a write's condition did not hold. */
   OUTCOME: 17,
   /** As COUNT, with a bigint. */
   BIGINT_COUNT: 18,
@@ -104,7 +104,7 @@ export interface FollowUp {
 export class Bulk {
   /** When the deadlines of its requests last began anew. */
   progressAt = Number.NEGATIVE_INFINITY;
-  /** Requests that were answered, and their bytes in both directions. */
+  /** Requests that got a response, and their bytes in both directions. */
   responses = 0;
   bytes = 0;
   /** The queue's state for each node. */
@@ -156,7 +156,7 @@ export class Draft {
   value: Uint8Array | string | number | bigint | undefined = undefined;
   decoder: Decoder | undefined = undefined;
   followUp: FollowUp | undefined = undefined;
-  /** False: a replica must not answer while the leader can. */
+  /** False: a replica must not respond while the leader can. */
   mayHedge = true;
   /** The first marks of its call. */
   marks = 0;
@@ -191,7 +191,7 @@ export function copyOfDraft(draft: Draft): Draft {
   return copy;
 }
 
-/** A request whose answer comes undecoded, as a ResponseFrame. */
+/** A request whose response comes undecoded, as a ResponseFrame. */
 export function rawDraft(opcode: number, deadlineMs: number, value?: Buffer): Draft {
   const draft = new Draft();
   draft.opcode = opcode;
@@ -207,9 +207,9 @@ export class FrameBuffer {
   readonly view: DataView;
   /** Where the next frame goes. */
   end = 0;
-  /** Calls whose frames are in this chunk and may be needed again. */
+  /** Calls whose frames are in this frame buffer and may be needed again. */
   live = 0;
-  /** Nothing more is written here, and the garbage collector frees the chunk when its calls are done. */
+  /** Nothing more is written here, and the garbage collector frees the frame buffer when its calls are done. */
   isRetired = false;
 
   constructor(size: number) {
@@ -221,7 +221,7 @@ export class FrameBuffer {
 export type Resolve = (value: unknown) => void;
 export type Reject = (error: Error) => void;
 
-/** A further caller who waits for the answer to a read (shared-reads.ts). */
+/** A further caller who waits for the response to a read (shared-reads.ts). */
 export interface Sharer {
   readonly resolve: Resolve;
   readonly reject: Reject;
@@ -241,7 +241,10 @@ interface Carrier {
 
 /** Flags that few calls have. */
 export const Mark = {
-  /** The deadline counts from the end of a long tick, which uses up one of the turns that a call may be late. */
+  /**
+   * The deadline counts from the end of a long tick, which uses up one of the event-loop iterations that a call may be
+   * late.
+   */
   POSTPONED: 1,
   /** The last refusal was for this key alone: the call needs its value, whose copies are away. */
   AWAITS_COPIES: 2,
@@ -249,7 +252,7 @@ export const Mark = {
   AWAITS_NO_COPIES: 4,
   /** An earlier request of the call was on a connection that broke. */
   LOST: 8,
-  /** Other copies were asked, and may answer the call. */
+  /** Other copies were asked, and may serve the call. */
   HAS_PARTS: 16,
   /** It has spent most of its deadline behind other calls, so a timeout says nothing about the node. */
   SHORTENED: 32,
@@ -358,7 +361,7 @@ export class Call {
     return requestError(error, request, this.pipeline?.destination);
   }
 
-  /** The call will be answered by a request that has not left this process yet. */
+  /** The call will be served by a request that has not left this process yet. */
   get isUnsent(): boolean {
     return !this.isSettled && !this.is(Mark.HAS_PARTS) && (this.pipeline === undefined || this.pipeline.isUnsent(this));
   }
@@ -434,7 +437,7 @@ export class Call {
   }
 
   /**
-   * The two bits of the frame's flags that say how many copies must acknowledge a write, or which copies may answer a
+   * The two bits of the frame's flags that say how many copies must acknowledge a write, or which copies may serve a
    * read.
    */
   get level(): number {
@@ -446,12 +449,12 @@ export class Call {
     this.buffer.view.setUint8(this.start + FLAGS_AT, (flags & ~RequestFlag.LEVEL_MASK) | level);
   }
 
-  /** A read that other copies may answer if the leader cannot. A read at `quorum` is always answered by the leader. */
+  /** A read that other copies may serve if the leader cannot. A read at `quorum` is always served by the leader. */
   get isOrdinaryRead(): boolean {
     return this.opcode === Opcode.GET && !this.isPart && this.level !== ReadFlag.QUORUM;
   }
 
-  /** A node answers this request without waiting for another node, so its latency is the node's own. */
+  /** A node responds to this request without waiting for another node, so its latency is the node's own. */
   get isServedAtOnce(): boolean {
     const { opcode } = this;
     if (opcode === Opcode.GET) return this.level !== ReadFlag.QUORUM;
@@ -482,7 +485,7 @@ export class Call {
     return part;
   }
 
-  /** Makes a new call of this one, to be sent to another node. Late answers to this one are ignored. */
+  /** Makes a new call of this one, to be sent to another node. Late responses to this one are ignored. */
   takeOver(): Call {
     const heir = new Call(this, this.deadlineAt, this.buffer, this.resolve, this.reject);
     heir.attempts = this.attempts;
@@ -509,7 +512,7 @@ export class Call {
     return this.bytes - REQUEST_HEADER_BYTES - view.getUint8(this.start + 14) - view.getUint16(this.start + 12, true);
   }
 
-  /** Copies the frame to memory of its own, so that the call can wait while its chunk is reused. */
+  /** Copies the frame to memory of its own, so that the call can wait while its frame buffer is reused. */
   detach(): void {
     const own = new FrameBuffer(this.bytes);
     this.buffer.bytes.copy(own.bytes, 0, this.start, this.start + this.bytes);

@@ -1,26 +1,26 @@
 /**
- * A read whose leader cannot answer it. The client asks enough other copies to find every write that a quorum
- * acknowledged, and takes the newest version (docs/internals/replication.md, rule 24). If a copy cannot answer, the
- * next one is asked. Pure: the caller sends the requests, and reports each answer or failure.
+ * A read whose leader cannot serve it. The client asks enough other copies to find every write that a quorum
+ * acknowledged, and takes the newest version (docs/internals/replication.md, rule 24). If a copy cannot respond, the
+ * next one is asked. Pure: the caller sends the requests, and reports each response or failure.
  *
  *   next() ──▶ ask ──▶ onResponse() or failed() ──▶ next() … ──▶ state: done (see `newest`), or short of copies
  *
  * While the list of members changes, a write may have been acknowledged by a quorum of the old list or of the new one.
- * Then there are two quotas, and one answer may count for both.
+ * Then there are two quotas, and one response may count for both.
  */
 
-/** A number of copies that must answer, and the copies to choose them from. */
+/** A number of copies that must respond, and the copies to choose them from. */
 export interface Quota<Copy> {
   readonly copies: readonly Copy[];
   readonly needed: number;
   /**
-   * Answers of copies that are not in sync count too. Such a copy has every write that it acknowledged itself, which is
-   * all that this quota must find. The copies of the other quota know the older writes.
+   * Responses of copies that are not in sync count too. Such a copy has every write that it acknowledged itself, which
+   * is all that this quota must find. The copies of the other quota know the older writes.
    */
   readonly mayLack: boolean;
 }
 
-/** One copy's answer. For a missing key, the version is that of its deletion, or empty. */
+/** One copy's response. For a missing key, the version is that of its deletion, or empty. */
 export interface CopyResponse<A> {
   /** The version as text: a greater one is newer (version.ts). */
   readonly version: string;

@@ -1,7 +1,7 @@
 /**
  * Requests that pause before they are sent again. A refusal pauses its whole slot, so that new requests do not run into
  * it too, until all delays and fetches for the slot are over. Reads skip the pause for a leader that is not ready, as
- * other copies can answer them. A read that no copy could answer pauses alone, and so does a call that waits for the
+ * other copies can serve them. A read that no copy could serve pauses alone, and so does a call that waits for the
  * absent copies of its key. The order of calls is not kept here, but in order/.
  */
 

@@ -10,7 +10,7 @@ import { parseDeadline, parseTtl, type Ttl } from '../base/times.js';
 export type AckLevel = 'one' | 'quorum' | 'all';
 
 /**
- * Copies that answer a read: the leader ('primary'), any copy in sync ('nearest'), or the newest of a majority
+ * Copies that serve a read: the leader ('primary'), any copy in sync ('nearest'), or the newest of a majority
  * ('quorum').
  */
 export type ReadLevel = 'primary' | 'nearest' | 'quorum';
@@ -30,7 +30,7 @@ export interface CallOptions {
 
 /** Options of a read. */
 export interface ReadOptions extends CallOptions {
-  /** Copies that answer. Default: the client's `read`. A read with this option bypasses the near cache. */
+  /** Copies that serve the read. Default: the client's `read`. A read with this option bypasses the near cache. */
   readonly read?: ReadLevel | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Rejects calls that were never accepted, in a later turn as `rejectLater` does. Only the first call of a burst gets
- * its error at once, with its caller's stack. The others get theirs in slices, so that the errors die young.
+ * Rejects calls that were never accepted, in a later iteration as `rejectLater` does. Only the first call of a burst
+ * gets its error at once, with its caller's stack. The others get theirs in slices, so that the errors die young.
  */
 
 import { rejectLater } from '../base/clock.js';

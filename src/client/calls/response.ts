@@ -1,4 +1,4 @@
-/** Turns a node's answer into the caller's result, or its status into an error. */
+/** Turns a node's response into the caller's result, or its status into an error. */
 
 import {
   Encoding,
@@ -36,8 +36,8 @@ export interface Entry<T> {
   /** Milliseconds left; Infinity when it does not expire. */
   readonly ttlMs: number;
   /**
-   * The leader could not answer, so replicas did. The value is no older than the last write acknowledged at `quorum` or
-   * `all`; a write acknowledged at `one` may be missing.
+   * The leader could not respond, so replicas did. The value is no older than the last write acknowledged at `quorum`
+   * or `all`; a write acknowledged at `one` may be missing.
    */
   readonly isDegraded: boolean;
   /** The tags that the value was stored with, if it has a stamp. */
@@ -78,7 +78,7 @@ export interface Kept {
   readonly bytes: Buffer;
   /** Milliseconds left; Infinity when it does not expire. */
   readonly ttlMs: number;
-  /** The leader answered, not a replica. */
+  /** The leader responded, not a replica. */
   readonly isFromLeader: boolean;
 }
 
@@ -95,7 +95,7 @@ export const REFUSALS: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * Turns an answer into the caller's result. Refusals do not come here: the pipeline reports them. `at` is the start of
+ * Turns a response into the caller's result. Refusals do not come here: the pipeline reports them. `at` is the start of
  * the frame.
  *
  * Hot path: nothing is allocated but the value.
@@ -160,7 +160,7 @@ const OPENED: ReadonlySet<ResultKind> = new Set([
   ResultKind.TTL,
 ]);
 
-/** The decoder runs in a microtask, when the connection has finished with its answers. */
+/** The decoder runs in a microtask, when the connection has finished with its responses. */
 function openLater(call: Call, found: Found, deadlineAt: number): unknown {
   if (call.opcode !== Opcode.GET) return true;
   const reading = {
@@ -200,13 +200,13 @@ function freshnessOf(encoding: number, bytes: Buffer, from: number, to: number):
   return { value, freshUntil: Number.POSITIVE_INFINITY, plainBytes: to - from };
 }
 
-/** Completes a call with an answer that did not come to the call's own request. */
+/** Completes a call with a response that did not come to the call's own request. */
 export function respondWith(call: Call, response: Parameters<typeof responseFrame>[0]): void {
   const frame = responseFrame(response);
   complete(call, frame, 0, frame.length);
 }
 
-/** Completes a call with the answer in bytes [at, end). Each of its callers gets a value of its own. Hot path. */
+/** Completes a call with the response in bytes [at, end). Each of its callers gets a value of its own. Hot path. */
 export function complete(call: Call, bytes: Buffer, at: number, end: number): void {
   call.responseEncoding = bytes[at + ENCODING_AT] as number;
   try {
@@ -265,7 +265,7 @@ function contentOf(kind: ResultKind, frame: ResponseFrame): unknown {
   }
 }
 
-/** The Entry of an answer, or a promise of it; undefined if the value is stale. Hot path of sessions. */
+/** The Entry of a response, or a promise of it; undefined if the value is stale. Hot path of sessions. */
 function entryOf(bytes: Buffer, at: number, valueAt: number, end: number): unknown {
   const version = readVersion(bytes, metaAt(bytes, at));
   const ttlMs = ttlMsOf(bytes, at + RESPONSE_HEADER_BYTES);
@@ -304,7 +304,7 @@ const copyOf = (frame: ResponseFrame): ResponseFrame => ({
   value: Buffer.from(frame.value),
 });
 
-/** @throws HengeError PROTOCOL if the answer lacks them */
+/** @throws HengeError PROTOCOL if the response lacks them */
 function metaOf({ extras }: ResponseFrame): { readonly version: Version; readonly ttlMs: number } {
   if (extras.length < META_BYTES) throw noMetaError();
   return { version: readVersion(extras, 0), ttlMs: ttlMsOf(extras, 0) };
@@ -321,7 +321,7 @@ function leaseOf(bytes: Buffer, at: number): Lease {
   if (ttlMs !== undefined && (isFound || ttlMs !== Number.POSITIVE_INFINITY)) {
     return { isTaken, condition: { ifVersion: readVersion(bytes, at + RESPONSE_HEADER_BYTES) } };
   }
-  // There is no token if replicas answered, or if the user may only read.
+  // There is no token if replicas responded, or if the user may only read.
   return { isTaken, condition: (hints & Hint.DEGRADED) === 0 ? { ifAbsent: true } : undefined };
 }
 
@@ -332,7 +332,7 @@ export const copyResponseOf = (response: ResponseFrame): CopyResponse<ResponseFr
   response,
 });
 
-/** The epoch of the copy that answered; 0 if the answer does not contain it. */
+/** The epoch of the copy that responded; 0 if the response does not contain it. */
 export const epochOf = ({ extras }: ResponseFrame): number =>
   extras.length >= META_BYTES + 4 ? extras.readUInt32LE(META_BYTES) : 0;
 
@@ -403,11 +403,11 @@ function isAboveOne(call: Call): boolean {
 export const unsentError = (what: string, cause?: HengeError, code: HengeErrorCode = 'UNREACHABLE'): HengeError =>
   new HengeError(code, cause === undefined ? what : `${what}: ${cause.message}`, { cause });
 
-/** No node can answer, and waiting would not help. */
+/** No node can respond, and waiting would not help. */
 export const unreachableError = (cause?: HengeError): HengeError =>
   unsentError('the client keeps trying, but reaches no node that could answer', cause);
 
-/** No answer came in time. `isUnsent`: the request never left this process. */
+/** No response came in time. `isUnsent`: the request never left this process. */
 export function deadlineError(call: Call, isUnsent: boolean, cause?: HengeError): HengeError {
   if (isUnsent) return unsentError('the request could not be sent within the deadline', cause);
   return new HengeError('DEADLINE', 'no answer came within the deadline', { maybeApplied: call.isWrite });

@@ -3,7 +3,7 @@
  * same rules run in the client and in the simulator.
  *
  * The rules: A request that provably did not run is sent again while there is time. A read is sent again too, or goes
- * to replicas if its leader cannot answer it. A write that may have run is never sent again. Retries caused by a change
+ * to replicas if its leader cannot serve it. A write that may have run is never sent again. Retries caused by a change
  * in the cluster are free: a request's first redirect, a read whose connection broke, waiting for a leader that is not
  * ready or does not know yet that it leads. Every other retry is paid from a budget, so that the clients of an
  * overloaded cluster add a tenth to its load instead of multiplying it.
@@ -39,7 +39,7 @@ export class Budget {
 }
 
 /**
- * Why a request got no usable answer:
+ * The reason why a request got no usable response:
  *
  * - `moved`: the node does not lead the slot.
  * - `handed`: the node does not lead the slot. The slot is being handed over, and another node leads it or is about to.
@@ -50,8 +50,8 @@ export class Budget {
  * - `notReady`: the node leads the slot and cannot run this yet.
  * - `sealed`: like `notReady`, but the list of members is changing: most likely the slot is being handed over.
  * - `notInSync`: the replica that was asked may be missing writes; the leader is asked next.
- * - `short`: the leader cannot answer, and too few replicas can.
- * - `late`: the node did not run the request in time, because this process was slow to read the answers before it.
+ * - `short`: the leader cannot respond, and too few replicas can.
+ * - `late`: the node did not run the request in time, because this process was slow to read the responses before it.
  */
 export type RetryReasonKind =
   | 'moved'
@@ -85,7 +85,7 @@ export interface RetryReason {
 const RETRY_DELAY_MS = 5;
 const RETRY_DELAY_MS_MAX = 250;
 /**
- * Short compared with a take-over and long compared with a request, so that waiting clients do not flood a node that is
+ * Short compared with a failover and long compared with a request, so that waiting clients do not flood a node that is
  * taking over.
  */
 const NOT_READY_DELAY_MS_MIN = 5;
@@ -132,7 +132,9 @@ function isFree(kind: RetryReasonKind, attempts: number): boolean {
   return kind !== 'busy' && attempts === 0;
 }
 
-/** These states end by themselves: when nodes have finished a change of epoch or a hand-over, or answers were read. */
+/**
+ * These states end by themselves: when nodes have finished a change of epoch or a hand-over, or responses were read.
+ */
 const isPassing = (kind: RetryReasonKind): boolean =>
   kind === 'notReady' || kind === 'sealed' || kind === 'behind' || kind === 'short' || kind === 'late';
 
@@ -144,7 +146,10 @@ const isPassing = (kind: RetryReasonKind): boolean =>
 export const isBehind = (epochNamed: number, epochKnown: number, attempts: number): boolean =>
   epochNamed !== 0 && (epochNamed < epochKnown || (epochNamed > epochKnown && attempts > 0));
 
-/** Why a node answered NOT_READY to a request with that many retries. `isChanging`: the list of members is changing. */
+/**
+ * The reason why a node responded with NOT_READY to a request with that many retries. `isChanging`: the list of members
+ * is changing.
+ */
 export const whyNotReady = (isChanging: boolean, attempts: number): RetryReasonKind =>
   isChanging && attempts < SEALED_ATTEMPTS_MAX ? 'sealed' : 'notReady';
 
@@ -176,7 +181,7 @@ const REFUSED_MS_MAX = 15_000;
 
 /**
  * Pause before the next attempt to connect: none after a lost connection, then growing, at least half of the bound.
- * `isRefused`: the node answered, and did not accept this client.
+ * `isRefused`: the node responded, and did not accept this client.
  */
 export function reconnectDelayMs(attempts: number, random: () => number, isRefused = false): number {
   if (attempts === 0 && !isRefused) return 0;

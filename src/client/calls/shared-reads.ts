@@ -1,6 +1,6 @@
 /**
  * Lets equal reads share one request for as long as it is not sent. The node runs the request after all of them began,
- * so each gets an answer that its own request could have got, at any read level. A write of the key ends the sharing.
+ * so each gets a response that its own request could have got, at any read level. A write of the key ends the sharing.
  *
  *   hash of the key ──▶ #heads ──▶ entry ──#next──▶ older entry       entries: the reads since the last reset
  *
@@ -44,7 +44,7 @@ export class SharedReads {
   ) {}
 
   /**
-   * Adds the caller to an unsent request that equals the draft, whose frame was just written at the chunk's end.
+   * Adds the caller to an unsent request that equals the draft, whose frame was just written at the frame buffer's end.
    * Undefined if there is none. Must see every request of a key, since writes end the sharing. Callers that share a
    * fill lease get the same token, and so share their load too. The client's own leases are not shared.
    *
@@ -136,7 +136,10 @@ const MIX = 0x9e3779b1 | 0;
 
 const bucketOf = (hash: number): number => Math.imul(hash, MIX) >>> (32 - BUCKET_BITS);
 
-/** The hash of the key in the frame at the chunk's end. It takes four bytes a step, which a string does not allow. */
+/**
+ * The hash of the key in the frame at the frame buffer's end. It takes four bytes a step, which a string does not
+ * allow.
+ */
 export function keyHashOf({ view, end: start }: FrameBuffer): number {
   let hash = view.getUint16(start + 12, true);
   let at = start + REQUEST_HEADER_BYTES + view.getUint8(start + 14);

@@ -1,6 +1,6 @@
 /**
  * Finds a node for a line. It chooses by chance among the members that the client's links reach, so that clients spread
- * over the nodes. Behind a load balancer any node may answer, so the choice is checked again after the hello.
+ * over the nodes. Behind a load balancer any node may respond, so the choice is checked again after the hello.
  */
 
 import { Feature } from '../../protocol/index.js';

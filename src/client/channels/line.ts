@@ -1,5 +1,5 @@
 /**
- * A connection that only channels use. It is never forwarded: whichever node answers serves it. A quiet node is asked
+ * A connection that only channels use. It is never forwarded: whichever node responds serves it. A quiet node is asked
  * for a sign of life, so that a frozen node or a half-open connection is noticed, and no idle timeout ends the line.
  */
 
@@ -13,7 +13,7 @@ import type { FrameSink } from '../connection/frame-reader.js';
 
 /** The user of a line. */
 export interface LineOwner {
-  /** Takes an answer, or a pushed message or gap (id 0). False: the frame is invalid. */
+  /** Takes a response, or a pushed message or gap (id 0). False: the frame is invalid. */
   take(id: number, bytes: Buffer, view: DataView, at: number, end: number): boolean;
   /** Bytes have arrived. Their frames follow. */
   received?(): void;
@@ -21,7 +21,7 @@ export interface LineOwner {
   silenceMsMax(): number;
   /** Called a few times a second. */
   beat(): void;
-  /** Called once, unless the owner has closed the line. `isDismissed`: unanswered requests did not run. */
+  /** Called once, unless the owner has closed the line. `isDismissed`: outstanding requests did not run. */
   lost(error: HengeError, isDismissed: boolean): void;
 }
 

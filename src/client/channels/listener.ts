@@ -2,9 +2,9 @@
  * Keeps a client's topics registered at one node, and passes on its messages. After a lost line, each topic gets a gap
  * when it stands again. When the node is about to leave, the listener moves without one:
  *
- *   old line  ── messages ───────────────────── barrier ──▶ answer ┤
- *   new line      LISTEN to all ──▶ confirmed ──┘                  ├─ held messages, then live ones ──▶
- *                                   messages are held ─────────────┘
+ *   old line  ── messages ───────────────────── barrier ──▶ response ┤
+ *   new line      LISTEN to all ──▶ confirmed ──┘                    ├─ held messages, then live ones ──▶
+ *                                   messages are held ───────────────┘
  *
  * A message that the new line lacks was published before the barrier, so the old line has brought it. Messages that
  * both bring are dropped the second time (origins.ts). If any step is in doubt, the move ends with a gap.

@@ -1,11 +1,11 @@
 /**
  * Sends a client's messages, in the order of the calls, and each at most once.
  *
- *   publish ──▶ waiting ──▶ sent ──▶ answered
- *                  ▲─────────┘ refused, or unanswered at a farewell: these did not run
+ *   publish ──▶ waiting ──▶ sent ──▶ response
+ *                  ▲─────────┘ refused, or outstanding at a farewell: these did not run
  *
- * One line carries messages at a time, and the next one takes over only when the first owes no answer. A node that has
- * refused one message refuses all later ones of that line, so a repeated message is never overtaken.
+ * One line carries messages at a time, and the next one takes over only when the first owes no response. A node that
+ * has refused one message refuses all later ones of that line, so a repeated message is never overtaken.
  */
 
 import { Opcode, RESPONSE_HEADER_BYTES, readResponse, requestFrame, Status } from '../../protocol/index.js';
@@ -36,7 +36,7 @@ const DEADLINE_AT = 6;
 /** As much as a node takes from one connection. More would only be in doubt if the line breaks. */
 const SENT_MAX = 1_024;
 const SENT_BYTES_MAX = 1_048_576;
-/** A healthy node may hold a message for 3 s, and answer nothing else meanwhile. */
+/** A healthy node may hold a message for 3 s, and respond to nothing else meanwhile. */
 const OWING_SILENCE_MS_MAX = 4_000;
 const IDLE_SILENCE_MS_MAX = 1_500;
 /** After so long without a flush this process may have slept: it reads before it writes, or it may miss a farewell. */
@@ -48,7 +48,7 @@ export class Publisher {
   readonly #dialer: Dialer;
   readonly #deadlines = new Deadlines(performance.now, () => this.#sweep());
   #line: Line | undefined;
-  /** Takes over when `#line` owes no answer. */
+  /** Takes over when `#line` owes no response. */
   #next: Line | undefined;
   readonly #waiting = new Fifo<Publish>();
   #awaitedBytes = 0;

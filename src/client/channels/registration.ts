@@ -6,7 +6,7 @@ import { eventLoop } from '../base/timers.js';
 import type { Line } from './line.js';
 import type { Topic } from './topics.js';
 
-/** A node refuses a connection's LISTEN while 1,024 are unanswered. A barrier needs room too. */
+/** A node refuses a connection's LISTEN while 1,024 are outstanding. A barrier needs room too. */
 const OUTSTANDING_MAX = 1_000;
 
 type ResponseHandler = (response: ResponseFrame) => void;
@@ -23,7 +23,7 @@ export class Registration {
   readonly #outstanding = new Map<number, ResponseHandler>();
   #isFlushDue = false;
 
-  /** `onResponse` gets the answer to the LISTEN of each topic that has not ended. */
+  /** `onResponse` gets the response to the LISTEN of each topic that has not ended. */
   constructor(
     readonly line: Line,
     private readonly onResponse: (topic: Topic, response: ResponseFrame) => void,

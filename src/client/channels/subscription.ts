@@ -39,7 +39,7 @@ export class Shared {
   messages = 0;
   gaps = 0;
   waitingBytes = 0;
-  /** Counts the reads from the socket. No caller gets a turn between the messages of one read. */
+  /** Counts the reads from the socket. No caller runs between the messages of one read. */
   reads = 0;
   #waiters = 0;
   #stay: NodeJS.Timeout | undefined;

@@ -20,7 +20,7 @@ export const COMPRESSED_AT_ONCE_BYTES_MAX = 65_536;
 const DECOMPRESSED_AT_ONCE_BYTES_MAX = 262_144;
 /** Jobs of one direction in the thread pool, which has four threads and also serves the app's files and DNS. */
 const JOBS_MAX = 2;
-/** Output of one step in the thread pool. Every step waits for a turn of the event loop. */
+/** Output of one step in the thread pool. Every step waits for an iteration of the event loop. */
 const CHUNK_BYTES = 262_144;
 /** A value that is larger than this when decompressed is considered an attack or an accident. */
 const DECOMPRESSED_BYTES_MAX = 4 * Limit.VALUE_BYTES_MAX;

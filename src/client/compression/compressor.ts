@@ -1,4 +1,7 @@
-/** Compresses the values of requests on their way to the fleet. A large value is compressed in Node's thread pool. */
+/**
+ * Compresses the values of requests on their way to the request router. A large value is compressed in Node's thread
+ * pool.
+ */
 
 import { Encoding, Opcode } from '../../protocol/index.js';
 import type { Draft } from '../calls/call.js';

@@ -46,7 +46,7 @@ export class Addresses {
     return true;
   }
 
-  /** The node has answered at this address. */
+  /** The node has responded at this address. */
   find(address: string): void {
     if (address !== this.#advertised) this.#found = address;
     this.#prefer(address);

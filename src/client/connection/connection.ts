@@ -17,11 +17,11 @@ import { tlsFailureOf } from './secure.js';
 
 export interface ConnectionEvents {
   /**
-   * Checks who has answered the hello, before any call is sent. It may yield requests with the id HELLO_ID, and gets
-   * their answers. Returns why the node is the wrong one, or undefined.
+   * Checks who has responded to the hello, before any call is sent. It may yield requests with the id HELLO_ID, and
+   * gets their responses. Returns why the node is the wrong one, or undefined.
    */
   identify(welcome: Welcome): Generator<Buffer, string | undefined, ResponseFrame>;
-  /** The node has answered the hello. Later frames go to the returned sink. */
+  /** The node has responded to the hello. Later frames go to the returned sink. */
   greeted(welcome: Welcome): FrameSink;
   /** The connection is gone. Called exactly once, never from within `write`. */
   lost(error: HengeError): void;
@@ -30,13 +30,13 @@ export interface ConnectionEvents {
   received(bytes: number): void;
 }
 
-/** Longest answer to the hello. Later frames may be as long as that answer says. */
+/** Longest response to the hello. Later frames may be as long as that response says. */
 const HELLO_RESPONSE_BYTES_MAX = 4_096;
 /** Time for each round trip of the handshake. A node that needs longer counts as unreachable. */
 const GREETING_MS_MAX = 2_000;
 /** After this long without traffic, the kernel checks whether the peer still exists. */
 const KEEP_ALIVE_MS = 15_000;
-/** An entry refuses these requests of a handshake because of their target, not because of this client. */
+/** A forwarder refuses these requests of a handshake because of their target, not because of this client. */
 const FOR_TARGET: readonly number[] = [Opcode.FORWARD, Opcode.NOOP];
 const OPCODE_AT = 4;
 const NO_BYTES = Buffer.alloc(0);
@@ -47,7 +47,7 @@ export class Connection implements FrameSink {
   #greetingTimer: NodeJS.Timeout | undefined;
   readonly #onWritten: (error?: Error | null) => void;
   readonly #introduction: Generator<Buffer, Welcome | undefined, ResponseFrame>;
-  /** A node has answered, and refused this client. */
+  /** A node has responded, and refused this client. */
   isRefused = false;
   #isLost = false;
   /** TLS confirms a write only at the end of the event loop's iteration. */
@@ -87,14 +87,14 @@ export class Connection implements FrameSink {
       speaksTls = isSecure;
       if (isSecure) this.#beginStep();
     });
-    // Responses that have arrived count, even if the socket ends before their turn.
+    // Responses that have arrived count, even if the socket ends before they are handled.
     for (const event of ['error', 'end', 'close']) this.#socket.once(event, this.readRest);
     this.#socket.once('error', (cause) => {
       const tlsFailure = speaksTls ? tlsFailureOf(cause) : undefined;
       const code = tlsFailure === undefined ? 'CONNECTION_LOST' : 'PROTOCOL';
       this.close(`connection to ${address} failed: ${tlsFailure ?? reasonOf(cause)}`, code, cause);
     });
-    // 'end' comes some turns before 'close', and a node that has closed its end reads nothing more.
+    // 'end' comes some event-loop iterations before 'close', and a node that has closed its end reads nothing more.
     for (const event of ['end', 'close'])
       this.#socket.once(event, () => this.close(`${address} closed the connection`));
     this.#beginStep();
@@ -140,7 +140,7 @@ export class Connection implements FrameSink {
     if (last > 0) this.#socket.uncork();
   }
 
-  /** Handles the answers of the handshake. Later frames go to the sink that `greeted` returns. */
+  /** Handles the responses of the handshake. Later frames go to the sink that `greeted` returns. */
   takeFrame(bytes: Buffer, _view: DataView, at: number): boolean {
     const response = readResponse(bytes, at);
     if (response.id !== HELLO_ID) return false;
@@ -189,7 +189,7 @@ export class Connection implements FrameSink {
     if (this.#reader.hasRest) eventLoop.setImmediate(this.readRest);
   }
 
-  /** Handles the responses that were read, and put off to the end of the turn. */
+  /** Handles the responses that were read, and put off to the end of the event-loop iteration. */
   readonly readRest = (): void => {
     if (!this.#isLost) this.#read(undefined);
   };

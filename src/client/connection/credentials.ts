@@ -47,8 +47,8 @@ export interface Welcome extends HelloResponse {
 }
 
 /**
- * Yields requests, gets their good answers, and returns what the node says of itself, or a sentence if it is not to be
- * trusted. A node that needs no users lets clients in without a proof, but never other nodes.
+ * Yields requests, gets their good responses, and returns what the node says of itself, or a sentence if it is not to
+ * be trusted. A node that needs no users lets clients in without a proof, but never other nodes.
  */
 export function* introduce(self: Introduction): Generator<Buffer, Welcome | string, ResponseFrame> {
   const { role, name, credentials, binding } = self;

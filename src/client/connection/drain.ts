@@ -1,6 +1,6 @@
 /**
  * Lets a link give up a working connection without failing a call. Unsent requests are held back until all sent ones
- * are answered, so none is in doubt and none overtakes another. If that takes too long, the connection stays.
+ * have their responses, so none is in doubt and none overtakes another. If that takes too long, the connection stays.
  */
 
 import type { Deadlines } from '../base/deadlines.js';

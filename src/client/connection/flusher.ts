@@ -19,7 +19,7 @@ export interface Flushed {
   wave: 'responded' | 'awaited' | 'late';
   /** Its batch must not wait for other calls. */
   readonly isUrgent: boolean;
-  /** The last batch has a request that its node answers without asking others. */
+  /** The last batch has a request that its node serves without asking others. */
   readonly isQuickBatch: boolean;
   readonly roundTripMs: number;
   endTick(nowMs: number): void;

@@ -1,6 +1,6 @@
 /**
- * What a client knows of its seeds as entries: nodes that forward requests to other members. All links share it. A
- * seed may be a load balancer, so it says nothing about which node answers there next.
+ * A client's knowledge of its seeds as forwarders: nodes that forward requests to other members. All links share it. A
+ * seed may be a load balancer, so it says nothing about which node responds there next.
  */
 
 import { Feature, Opcode, type ResponseFrame, requestFrame, Status } from '../../protocol/index.js';
@@ -14,7 +14,7 @@ const SHUNNED_COST = 1;
 export class Forwarders {
   /** Some node of the cluster can forward. */
   isOffered = false;
-  /** Some member has answered at the address that it advertises, so this client is not shut out from all of them. */
+  /** Some member has responded at the address that it advertises, so this client is not shut out from all of them. */
   isInside = false;
   /** Seeds at which the latest attempt met a node of the cluster. */
   readonly #responding = new Set<string>();
@@ -26,7 +26,7 @@ export class Forwarders {
     private readonly random: () => number,
   ) {}
 
-  /** A node of the cluster has answered at this address. */
+  /** A node of the cluster has responded at this address. */
   met(address: string, { nodeName, features }: Welcome): void {
     this.isOffered ||= (features & Feature.FORWARD) !== 0;
     if (!this.seeds.includes(address)) return;
@@ -45,8 +45,8 @@ export class Forwarders {
   }
 
   /**
-   * Chooses a seed that is not in `tried`, and adds it. Seeds that answer come first, and `shunned` last among its
-   * equals. Otherwise chance decides, so that clients spread over the entries.
+   * Chooses a seed that is not in `tried`, and adds it. Seeds that respond come first, and `shunned` last among its
+   * equals. Otherwise chance decides, so that clients spread over the forwarders.
    */
   pick(tried: Set<string>, shunned?: string): string {
     if (this.seeds.every((seed) => tried.has(seed))) tried.clear();
@@ -67,7 +67,7 @@ export const SUBSCRIBE_FRAME = requestFrame({ opcode: Opcode.SUBSCRIBE, id: HELL
 
 /**
  * The step of a handshake that makes the connection stand for one to the member `target`. Returns why that failed, or
- * undefined. The entry passes the NOOP on, so its answer proves that the target runs.
+ * undefined. The forwarder passes the NOOP on, so its response proves that the target runs.
  */
 export function* askToForward(
   forwarder: Welcome,

@@ -37,7 +37,7 @@ export class Forwarding {
   isAway = false;
   #member: string | undefined;
   #isThroughSeeds = false;
-  /** The member has answered at the address that it advertises. */
+  /** The member has responded at the address that it advertises. */
   #wasReached = false;
   /** Seeds that were dialled since the link was last up, and the one that it used then. */
   readonly #tried = new Set<string>();
@@ -73,7 +73,7 @@ export class Forwarding {
   }
 
   /**
-   * The link is new, no member has answered at its own address, and the first trial has yet to end. The client is
+   * The link is new, no member has responded at its own address, and the first trial has yet to end. The client is
    * probably behind one address then, and reads wait for the trial instead of going to replicas.
    */
   get isPromising(): boolean {
@@ -102,14 +102,16 @@ export class Forwarding {
   }
 
   /**
-   * Least pause before the link's next attempt. Each costs an entry a handshake, so a member that is away is seldom
+   * Least pause before the link's next attempt. Each costs a forwarder a handshake, so a member that is away is seldom
    * asked for. The topology reports its return.
    */
   restMs(): number {
     return this.#isThroughSeeds && this.isAway ? this.#jittered(PAUSE_MS_MAX) : 0;
   }
 
-  /** The member has answered another link at this address. False: the link is direct, and tries the address itself. */
+  /**
+   * The member has responded to another link at this address. False: the link is direct, and tries the address itself.
+   */
   takeOffer(address: string): boolean {
     if (this.#isThroughSeeds && !this.addresses.has(address) && !this.options.forwarders.isShared(address)) {
       this.addresses.find(address);

@@ -24,7 +24,7 @@ export const CLAIMED_BYTES_MAX = 4 * 1_024 * 1_024;
 export type ValueSink = (value: Buffer) => boolean;
 
 export interface FrameSink {
-  /** Whether a frame above the node's limit may be the answer to an open OPERATE. */
+  /** Whether a frame above the node's limit may be the response to an open OPERATE. */
   awaitsReport?(bytes: number): boolean;
   /** Handles the frame in bytes [at, end). False: the frame is invalid, so nothing after it can be read either. */
   takeFrame(bytes: Buffer, view: DataView, at: number, end: number): boolean;

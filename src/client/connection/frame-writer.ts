@@ -1,4 +1,4 @@
-/** Writes a drafted request into a chunk, and tells beforehand how much room it may need. */
+/** Writes a drafted request into a frame buffer, and tells beforehand how much room it may need. */
 
 import { Limit, REQUEST_HEADER_BYTES } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
@@ -28,7 +28,7 @@ function roomForPart(part: Draft['value']): number {
 }
 
 /**
- * Writes the frame at the chunk's end, which has room for it, and returns its length. `buffer.end` is not moved.
+ * Writes the frame at the frame buffer's end, which has room for it, and returns its length. `buffer.end` is not moved.
  *
  * Hot path: no allocation, at most one copy of the value.
  * @throws HengeError INVALID_KEY, VALUE_TOO_LARGE

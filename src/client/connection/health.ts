@@ -6,7 +6,7 @@
 import type { Deadlines } from '../base/deadlines.js';
 import { RoundTrip } from './round-trip.js';
 
-/** One or two slow turns may be pauses of the whole machine, in which the node stood still too. */
+/** One or two slow iterations may be pauses of the whole machine, in which the node stood still too. */
 const SLOW_ITERATIONS_MIN = 3;
 /** Half of a full TLS record, which is the most that one read gives there. */
 const STREAM_BYTES_MIN = 8 * 1_024;
@@ -15,7 +15,7 @@ const STREAM_BYTES_MIN = 8 * 1_024;
 export class Vitals {
   /** When the last bytes arrived. */
   receivedAt = 0;
-  /** When requests were last sent while the node owed no answer. */
+  /** When requests were last sent while the node owed no response. */
   owingSince = 0;
   /** The real time since which the node could have sent something, and has not. */
   silentSince = 0;
@@ -35,7 +35,7 @@ export class Vitals {
   measuredAt = 0;
   /** When the timed request was sent; undefined while it is not. */
   #timedAt: number | undefined;
-  /** When a sweep first found, in this silence, a request that a healthy node answers at once. */
+  /** When a sweep first found, in this silence, a request that a healthy node serves at once. */
   #ignored: { readonly at: number; readonly slowIterations: number } | undefined;
   /** Since when the node has been unreachable, and for how much real time attempts to connect have failed. */
   #absence = { since: 0, realSince: 0, failedMs: 0 };
@@ -71,9 +71,9 @@ export class Vitals {
   }
 
   /**
-   * The real time for which several slow turns have found no response to a request that takes a node no time. If all
-   * turns are slow, the steady clock would notice a silent node only after the deadlines of reads that replicas can
-   * answer.
+   * The real time for which several slow iterations have found no response to a request that takes a node no time. If
+   * all iterations are slow, the steady clock would notice a silent node only after the deadlines of reads that
+   * replicas can serve.
    */
   ignoredMs(owesQuickResponse: () => boolean): number {
     const { polledAt, slowIterations, isBehind, now } = this.deadlines;
@@ -84,7 +84,7 @@ export class Vitals {
       : 0;
   }
 
-  /** How long a node that owes an answer has sent nothing. */
+  /** How long a node that owes a response has sent nothing. */
   quietMs(nowMs: number): number {
     return nowMs - Math.max(this.receivedAt, this.owingSince);
   }
@@ -94,7 +94,7 @@ export class Vitals {
     if (this.timedId !== 0) this.#timedAt ??= this.deadlines.steady.at(realMs);
   }
 
-  /** The timed request has left the pipeline. An answer counts even if its caller has given up. */
+  /** The timed request has left the pipeline. A response counts even if its caller has given up. */
   endTiming(hasResponse: boolean): void {
     if (hasResponse && this.#timedAt !== undefined) {
       this.roundTrip.record(Math.max(0, this.receivedAt - this.#timedAt));
@@ -129,8 +129,8 @@ const BREAKER_SPAN_MS_MIN = 250;
 const BREAKER_PROBE_MS = 500;
 
 /**
- * A closed breaker lets requests pass. An open one lets none pass and sends a probe now and then; the first answer in
- * time closes it again. So requests do not queue for a node that answers all of them too late.
+ * A closed breaker lets requests pass. An open one lets none pass and sends a probe now and then; the first response in
+ * time closes it again. So requests do not queue for a node that responds to all of them too late.
  */
 export class Breaker {
   isOpen = false;

@@ -16,7 +16,7 @@ export type Kinship = 'own' | 'foreign' | 'unknown';
 export interface LinkEvents extends Omit<PipelineEvents, 'dismissed'> {
   /** Checks a node's cluster: see ConnectionEvents.identify. */
   kinshipOf(welcome: Welcome): Generator<Buffer, Kinship, ResponseFrame>;
-  /** Another node of the cluster has answered at this address. */
+  /** Another node of the cluster has responded at this address. */
   misled(nodeName: string, address: string): void;
   /** The link is connected, and the node is in this epoch. */
   up(epoch: number): void;

@@ -5,9 +5,9 @@
  * A connection is used only if it leads to the client's cluster and, on a member's link, to that member: directly, or
  * through a seed that forwards (forwarding.ts).
  *
- * A link is doubtful when it is down, when its node is suspect (it owes an answer and has sent nothing for a while, not
- * even to a NOOP), or when requests time out in a row. Reads then go to other copies, and unsent requests wait.
- * A suspect node is also tried on a spare connection, which replaces the present one if only that is dead (spare.ts).
+ * A link is doubtful when it is down, when its node is suspect (it owes a response and has sent nothing for a while,
+ * not even to a NOOP), or when requests time out in a row. Reads then go to other copies, and unsent requests wait. A
+ * suspect node is also tried on a spare connection, which replaces the present one if only that is dead (spare.ts).
  */
 
 import { Opcode, type ResponseFrame, Status } from '../../protocol/index.js';
@@ -31,7 +31,7 @@ import { type Greeted, isWorthReplacing, Spare } from './spare.js';
 const SILENCE_MS_MAX = 3_000;
 /** Deadline of the subscription that every connection begins with. */
 const SUBSCRIBE_MS = 5_000;
-/** Least pause between the NOOPs that tell a member that is not ready from one that its entry has lost. */
+/** Least pause between the NOOPs that tell a member that is not ready from one that its forwarder has lost. */
 const ASK_FORWARDER_MS = 100;
 /** Pause between the probes of a node that calls avoid: because it is slow, or only a little further away. */
 const PROBE_SLOW_MS = 250;
@@ -62,7 +62,7 @@ export class NodeLink {
   readonly forwarding: Forwarding;
   readonly #drain: Drain;
   readonly #addresses: Addresses;
-  /** Attempts in a row that no node of the cluster answered, and when one was last heard. */
+  /** Attempts in a row to which no node of the cluster responded, and when one was last heard. */
   #misses = 0;
   #heardAt = Number.NEGATIVE_INFINITY;
   #connection: Connection | undefined;
@@ -74,14 +74,14 @@ export class NodeLink {
   isDoubtful = false;
   /**
    * The usual and the longest latency to expect, in whole milliseconds, as of the last sweep. A request that is late
-   * raises both before its answer has come.
+   * raises both before its response has come.
    */
   latencyMs = 0;
   latencyMsMax = 0;
   /** The next sweep probes the node if its round trip was not measured for this long. */
   #probeAfterMs = Number.POSITIVE_INFINITY;
   #isSuspect = false;
-  /** The first connection is being made, or one to a new entry, and has not taken long yet. */
+  /** The first connection is being made, or one to a new forwarder, and has not taken long yet. */
   #isFresh = true;
   #freshAt: number;
   readonly #breaker = new Breaker();
@@ -90,7 +90,7 @@ export class NodeLink {
   #askForwarderAt = 0;
   #isClosed = false;
 
-  /** `memberName`: the member that advertises the address; undefined for a seed, where any node may answer. */
+  /** `memberName`: the member that advertises the address; undefined for a seed, where any node may respond. */
   constructor(
     address: string,
     public memberName: string | undefined,
@@ -157,7 +157,7 @@ export class NodeLink {
     return !this.forwarding.isThroughSeeds && this.#addresses.has(address);
   }
 
-  /** No node of the cluster has answered at any of the link's addresses, and none was heard for this long. */
+  /** No node of the cluster has responded at any of the link's addresses, and none was heard for this long. */
   isGoneFor(ms: number): boolean {
     return this.#misses >= this.#addresses.count && this.options.clock() - this.#heardAt >= ms;
   }
@@ -175,7 +175,7 @@ export class NodeLink {
     if (!this.isUp) this.#connection?.close(`the node moved to ${address}`);
   }
 
-  /** The member has answered another link at this address, so this link tries it next if it is down. */
+  /** The member has responded to another link at this address, so this link tries it next if it is down. */
   offer(address: string): void {
     if (this.forwarding.takeOffer(address)) return;
     if (this.isUp || this.#isClosed || address === this.#connection?.address) return;
@@ -303,18 +303,18 @@ export class NodeLink {
     return this.#askedAt > this.pipeline.vitals.receivedAt;
   }
 
-  /** Sends a NOOP, which a node answers at once even while it is busy with slow requests. */
+  /** Sends a NOOP, which a node serves at once even while it is busy with slow requests. */
   #askForSign(nowMs: number): void {
     if (!this.#wasAsked) this.#askedAt = nowMs;
     this.#tell(Opcode.NOOP, this.#suspectAfterMs());
   }
 
-  /** Sends a request whose answer does not matter. If the pipeline is full, its answers are signs of life too. */
+  /** Sends a request whose response does not matter. If the pipeline is full, its responses are signs of life too. */
   #tell(opcode: number, deadlineMs: number): void {
     this.pipeline.append(rawDraft(opcode, deadlineMs)).catch(() => undefined);
   }
 
-  /** NOT_READY may come from an entry that has lost the member. Then it refuses a NOOP too, and the link is down. */
+  /** NOT_READY may come from a forwarder that has lost the member. Then it refuses a NOOP too, and the link is down. */
   #refused(call: Call, status: number, epoch: number): void {
     if (this.isForwarded && status === Status.NOT_READY && !this.#drain.isUnderWay) {
       const nowMs = this.options.clock();
@@ -332,7 +332,7 @@ export class NodeLink {
     this.#connection?.close(`${this.#connection.address} has lost its connection to node '${this.memberName}'`);
   }
 
-  /** Uses a connection that a trial has made, as soon as the present one owes no answer. */
+  /** Uses a connection that a trial has made, as soon as the present one owes no response. */
   #switchTo(found: Greeted): void {
     const end = (isFree: boolean): void => {
       if (!isFree) found.connection.close('the link keeps its connection');
@@ -349,7 +349,7 @@ export class NodeLink {
 
   /**
    * Opens a connection for another use, by the way that this link takes. Nothing is forwarded on it, so any node of the
-   * cluster may answer. It has subscribed, and so gets a farewell. `triedSeeds`: see Entries.pick.
+   * cluster may respond. It has subscribed, and so gets a farewell. `triedSeeds`: see Forwarders.pick.
    */
   dialBeside(triedSeeds: Set<string>, events: Omit<ConnectionEvents, 'identify'>): Connection {
     const { kinshipOf } = this.events;
@@ -407,7 +407,7 @@ export class NodeLink {
     return `is node '${nodeName}', not '${this.memberName}'`;
   }
 
-  /** An entry may be stopping. It says which calls it did not run only if the connection has subscribed by then. */
+  /** A forwarder may be stopping. It says which calls it did not run only if the connection has subscribed by then. */
   *#prepare(welcome: Welcome, address: string): Generator<Buffer, string | undefined, ResponseFrame> {
     const mismatch = yield* this.#identify(welcome, address);
     if (mismatch === undefined && this.forwarding.isThroughSeeds) yield SUBSCRIBE_FRAME;
@@ -487,7 +487,7 @@ export class NodeLink {
     this.pipeline.lostBy = error;
     const isNews = this.isUp || (this.nodeName === '' && this.#attempts === 0);
     const wasUp = this.isUp;
-    // The loss of an entry says nothing about the member, so reads wait for the next entry.
+    // The loss of a forwarder says nothing about the member, so reads wait for the next forwarder.
     this.#isFresh = this.isForwarded && !this.#isSuspect && !this.isDoubtful;
     this.#freshAt = this.options.clock();
     this.isUp = false;

@@ -13,7 +13,7 @@ export interface ConnectionOptions {
   readonly url?: string | undefined;
   /**
    * Data ports of some nodes, as 'HOST:PORT', 'HOST' (port 7411) or 'unix:/path', in an array or separated by commas.
-   * One that answers is enough. Default 127.0.0.1:7411.
+   * One that responds is enough. Default 127.0.0.1:7411.
    */
   readonly seeds?: string | readonly string[] | undefined;
   /**
@@ -39,8 +39,8 @@ export interface ConnectionOptions {
   /** Name of this client in the nodes' logs. At most 255 bytes. Default `node-PID`. */
   readonly name?: string | undefined;
   /**
-   * A node that owes an answer and has sent nothing for this long, beyond its measured round trip, is suspect: reads go
-   * to other copies, and unsent requests wait. Milliseconds; default 250.
+   * A node that owes a response and has sent nothing for this long, beyond its measured round trip, is suspect: reads
+   * go to other copies, and unsent requests wait. Milliseconds; default 250.
    */
   readonly suspectAfterMs?: number | undefined;
   /**

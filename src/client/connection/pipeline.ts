@@ -1,8 +1,8 @@
 /**
  * The pipeline of one node: requests that are written but not yet handed to the socket (the batch), and all calls that
- * wait for an answer (pending). It knows no socket and no timer, and outlives every connection to its node.
+ * wait for a response (pending). It knows no socket and no timer, and outlives every connection to its node.
  *
- *   append ──▶ chunk ▒▒▒▒▒▒▒▒░░░░░     frames are written one after the other; those of a tick go out in one write,
+ *   append ─▶ buffer ▒▒▒▒▒▒▒▒░░░░░     frames are written one after the other; those of a tick go out in one write,
  *              sent ──┘ batch ┘        later ones gather while a write is under way or there is no connection
  *
  * flusher.ts decides when a batch is written.
@@ -49,17 +49,17 @@ import { isRenewal, type UnsentRenewal } from './renewal.js';
 export type Transport = (parts: readonly Buffer[]) => void;
 
 export interface PipelineEvents {
-  /** The node answered MOVED (with its epoch), BUSY, NOT_READY or NOT_IN_SYNC: the request did not run. */
+  /** The node responded with MOVED (with its epoch), BUSY, NOT_READY or NOT_IN_SYNC: the request did not run. */
   refused(call: Call, status: number, epoch: number): void;
   /** The node pushed a frame (request id 0). It is valid only during this call. */
   pushed(frame: Buffer): void;
-  /** The node runs no further requests from this connection, and has answered all that it ran. */
+  /** The node runs no further requests from this connection, and has responded to all that it ran. */
   dismissed(): void;
 }
 
-/** Holds a batch of 64 requests of a kilobyte; larger frames get a chunk of their own. */
+/** Holds a batch of 64 requests of a kilobyte; larger frames get a frame buffer of their own. */
 const FRAME_BUFFER_BYTES = 128 * 1_024;
-/** Chunks kept for reuse: as many as a full socket and its answers keep busy. */
+/** Frame buffers kept for reuse: as many as a full socket and its responses keep busy. */
 const SPARE_BUFFERS_MAX = 8;
 /** With fewer responses, the second write that `framesAtOnce` causes costs more than the wait that it saves. */
 const SPLIT_FRAMES_MIN = 32;
@@ -67,9 +67,9 @@ const SPLIT_FRAMES_MIN = 32;
 const STATUS_AT = 4;
 const HINTS_AT = 5;
 const ID_AT = 8;
-/** The kernel may take a larger write in pieces, one in each turn of the event loop. */
+/** The kernel may take a larger write in pieces, one in each iteration of the event loop. */
 const UPLOAD_BYTES_MIN = 16 * 1_024;
-/** A call does not wait for others if its deadline is shorter than so many turns of the event loop. */
+/** A call does not wait for others if its deadline is shorter than so many iterations of the event loop. */
 const GATHER_ITERATIONS_MIN = 4;
 
 export class Pipeline implements FrameSink, Flushed {
@@ -94,7 +94,7 @@ export class Pipeline implements FrameSink, Flushed {
 
   #buffer = new FrameBuffer(FRAME_BUFFER_BYTES);
   #spare: FrameBuffer[] = [];
-  /** The batch: whole parts of earlier chunks, then [#batchStart, end) of the current chunk. */
+  /** The batch: whole parts of earlier frame buffers, then [#batchStart, end) of the current frame buffer. */
   #parts: Buffer[] = [];
   #batchStart = 0;
   #batchBytes = 0;
@@ -112,7 +112,7 @@ export class Pipeline implements FrameSink, Flushed {
   #hasQuickRequest = false;
   isQuickBatch = false;
   wave: Flushed['wave'] = 'responded';
-  /** The renewals in the batch. They wait for no turn of the event loop. */
+  /** The renewals in the batch. They wait for no iteration of the event loop. */
   #renewals: Map<Call, UnsentRenewal> | undefined;
 
   #transport: Transport | undefined;
@@ -146,7 +146,7 @@ export class Pipeline implements FrameSink, Flushed {
     return bytes <= REPORT_BYTES_MAX && this.#pending.calls.some((call) => call?.opcode === Opcode.OPERATE);
   }
 
-  /** Half of a limit is used up. A call with many keys then waits for answers before it sends more. */
+  /** Half of a limit is used up. A call with many keys then waits for responses before it sends more. */
   get isCrowded(): boolean {
     return 2 * this.#batchBytes >= this.limits.unsentBytesMax || 2 * this.inFlight >= this.limits.inFlightMax;
   }
@@ -413,7 +413,8 @@ export class Pipeline implements FrameSink, Flushed {
 
   /**
    * If nearly all responses arrive together, the node is idle until their callers have made new calls, and then this
-   * process is idle until the node has answered. So half of the callers go first, and both sides work at the same time.
+   * process is idle until the node has responded. So half of the callers go first, and both sides work at the same
+   * time.
    */
   framesAtOnce(arrived: number): number {
     return arrived >= SPLIT_FRAMES_MIN && 4 * arrived > 3 * this.#owed ? arrived >> 1 : arrived;
@@ -434,7 +435,9 @@ export class Pipeline implements FrameSink, Flushed {
     };
   }
 
-  /** Fails the calls whose deadline has passed. The indexes of sent calls stay taken while an answer may still come. */
+  /**
+   * Fails the calls whose deadline has passed. The indexes of sent calls stay taken while a response may still come.
+   */
   expire(): void {
     const { polledAt, isBehind } = this.deadlines;
     let isBatchThinner = false;
@@ -460,7 +463,7 @@ export class Pipeline implements FrameSink, Flushed {
     return isPostponed ? deadlines.isOverdue(deadlineAt) : deadlines.isLongOverdue(deadlineAt);
   }
 
-  /** The real time for which the node had owed an answer and sent nothing, at the last poll. */
+  /** The real time for which the node had owed a response and sent nothing, at the last poll. */
   get #silentMs(): number {
     const isWaitingForNode = this.#owed > 0 && (!this.#isUploading || this.isHeldBack);
     return isWaitingForNode ? this.deadlines.polledAt - this.vitals.silentSince : 0;
@@ -473,7 +476,7 @@ export class Pipeline implements FrameSink, Flushed {
     return this.#owed === 0 ? 0 : this.vitals.ignoredMs(() => !this.#isUploading && this.#pending.calls.some(isQuick));
   }
 
-  /** Bytes of the largest request in flight. The node can answer nothing while that is on its way. */
+  /** Bytes of the largest request in flight. The node can send no response while that is on its way. */
   get largestSentBytes(): number {
     return this.#pending.calls.reduce(
       (bytes, call) => (call === undefined || this.isUnsent(call) ? bytes : Math.max(bytes, call.bytes)),
@@ -494,12 +497,12 @@ export class Pipeline implements FrameSink, Flushed {
     );
   }
 
-  /** How long the node has owed an answer and sent nothing; 0 if it owes none. */
+  /** How long the node has owed a response and sent nothing; 0 if it owes none. */
   quietMs(nowMs: number): number {
     return this.#transport === undefined || this.#owed === 0 ? 0 : this.vitals.quietMs(nowMs);
   }
 
-  /** Makes new calls of the sent ones that `isWanted` selects, to be sent elsewhere. Late answers are ignored. */
+  /** Makes new calls of the sent ones that `isWanted` selects, to be sent elsewhere. Late responses are ignored. */
   takeOver(isWanted: (call: Call) => boolean): Call[] {
     return this.waiting(true).flatMap((call) => (isWanted(call) ? [call.takeOver()] : []));
   }
@@ -525,7 +528,7 @@ export class Pipeline implements FrameSink, Flushed {
     return valueAt <= end;
   }
 
-  /** Number of calls that were handed to the connection and are not answered. */
+  /** Number of calls that were handed to the connection and have no response yet. */
   get #owed(): number {
     return this.inFlight - ((this.#sequence - this.#batchSequence) | 0);
   }
@@ -546,7 +549,7 @@ export class Pipeline implements FrameSink, Flushed {
       buffer.end = 0;
       this.#batchStart = 0;
     }
-    // A chunk with an unsent frame has a live call, so an emptied one is never part of the batch.
+    // A frame buffer with an unsent frame has a live call, so an emptied one is never part of the batch.
   }
 
   /** Removes all sent calls (or all unsent ones), and returns those that are not settled, in the order of writing. */

@@ -1,7 +1,7 @@
 /**
- * Tells which requests keep a lease alive: that of a lock, a load or a watch. In a process that computes, each turn of
- * the event loop that they wait uses up a large part of the lease. They may overtake other requests, since they change
- * no value, and their senders repeat them if they are lost.
+ * Tells which requests keep a lease alive: that of a lock, a load or a watch. In a process that computes, each
+ * iteration of the event loop that they wait uses up a large part of the lease. They may overtake other requests, since
+ * they change no value, and their senders repeat them if they are lost.
  */
 
 import { Opcode, RequestFlag } from '../../protocol/index.js';

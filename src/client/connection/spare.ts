@@ -19,7 +19,7 @@ const BURST_MAX = 4;
 const PAUSE_MS = 3_000;
 /** Pause after the node refused this client. Nodes lock a user out after ten wrong passwords a minute. */
 const REFUSED_PAUSE_MS = 15_000;
-/** A node that wakes up answers on both connections, in any order. The old one gets this much time to follow. */
+/** A node that wakes up responds on both connections, in any order. The old one gets this much time to follow. */
 const GRACE_MS = 20;
 
 export interface Greeted {
@@ -39,7 +39,7 @@ export class Spare {
     private readonly clock: () => number,
   ) {}
 
-  /** The node has greeted the spare, and has had time to answer on the old connection too. */
+  /** The node has greeted the spare, and has had time to respond on the old connection too. */
   isReady(roundTripMs: number): boolean {
     return this.#welcome !== undefined && this.clock() - this.#greetedAt >= GRACE_MS + roundTripMs;
   }
@@ -93,8 +93,8 @@ export class Spare {
 }
 
 /**
- * Whether to give up the old connection. That fails the writes on it, which may yet be answered if only one worker of
- * the node stalls. So they are waited for, until a call that the spare could serve must end by `urgentBeforeMs`.
+ * Whether to give up the old connection. That fails the writes on it, which may yet get a response if only one worker
+ * of the node stalls. So they are waited for, until a call that the spare could serve must end by `urgentBeforeMs`.
  */
 export function isWorthReplacing(sent: readonly Call[], unsent: readonly Call[], urgentBeforeMs: number): boolean {
   const isUrgent = (call: Call): boolean => call.opcode !== Opcode.NOOP && call.deadlineAt <= urgentBeforeMs;

@@ -3,10 +3,10 @@
  * connections of its own and carries no calls, so the link behaves the same whether or not the trial succeeds.
  *
  * A member that dies or restarts must not look like one that is out of this client's reach. So a way through a seed
- * counts only if the member answers there both before and after a direct attempt has failed:
+ * counts only if the member responds there both before and after a direct attempt has failed:
  *
- *   seed: HELLO, FORWARD, NOOP ──▶ member: no answer ──▶ seed: NOOP ──▶ the forwarded connection
- *                                     └── answers ────────────────────▶ the direct connection
+ *   seed: HELLO, FORWARD, NOOP ──▶ member: no response ──▶ seed: NOOP ──▶ the forwarded connection
+ *                                     └── responds ─────────────────────▶ the direct connection
  */
 
 import { type ResponseFrame, readResponse, Status } from '../../protocol/index.js';
@@ -25,7 +25,7 @@ const CONFIRM_MS_MAX = 2_000;
 
 /** A greeted connection that nobody uses yet. A frame that was not asked for ends it. */
 interface Parked extends Greeted {
-  /** Sends requests with the id HELLO_ID. Resolves to whether all were answered with OK. */
+  /** Sends requests with the id HELLO_ID. Resolves to whether all responses were OK. */
   ask(requests: readonly Buffer[]): Promise<boolean>;
 }
 
@@ -47,7 +47,7 @@ export class Trial {
     return Promise.any(attempts).catch(() => undefined);
   }
 
-  /** A connection through the seed; or a direct one, if the member answers at one of `addresses` within `waitMs`. */
+  /** A connection through the seed; or a direct one, if the member responds at one of `addresses` within `waitMs`. */
   async through(seed: string, addresses: () => readonly string[], waitMs: number): Promise<Greeted | undefined> {
     const forwarded = await this.#dial(seed, true);
     if (forwarded === undefined || forwarded.welcome.nodeName === this.member) return forwarded;

@@ -6,7 +6,7 @@ import type { NodeFacts } from './inquiry.js';
 /** A version's time may be this far ahead of the clock of the node that noted the item's removal. */
 export const SLACK_MS = 1_000;
 
-/** The copy that reads get: the leader's, or else the newest. Undefined: no copy that answered can tell. */
+/** The copy that reads get: the leader's, or else the newest. Undefined: no copy that responded can tell. */
 export function decidingCopy(all: readonly NodeFacts[]): NodeFacts | undefined {
   const versionOf = ({ write }: NodeFacts): string => write?.version ?? '';
   const newestFirst = [...all].sort((a, b) => (versionOf(a) < versionOf(b) ? 1 : -1));

@@ -36,7 +36,7 @@ export class Inquiry {
       this.silences.set(name, { code: 'away', error: new HengeError('UNREACHABLE', `node ${name} is away`) });
   }
 
-  /** For each key, the facts of the nodes that have answered. */
+  /** For each key, the facts of the nodes that have responded. */
   async ask(keys: Iterable<Key>): Promise<NodeFacts[][]> {
     const facts: NodeFacts[][] = [];
     for (const batch of batchesOf(keys)) {

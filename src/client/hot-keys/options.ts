@@ -6,7 +6,7 @@ import { parseTtl, type Ttl } from '../base/times.js';
 
 export interface HotKeysOptions {
   /**
-   * Answers the keys that this client reads most from its own memory. Such a read misses other clients' writes for at
+   * Serves the keys that this client reads most from its own memory. Such a read misses other clients' writes for at
    * most `ttl` (default 100 ms). Off by default.
    */
   readonly hotKeys?: boolean | { readonly ttl?: Ttl | undefined } | undefined;

@@ -150,7 +150,7 @@ export class Keyspace<V = unknown> {
    * The value's size, age, time to live and tags, and its version on each copy; or why the key is missing, and since
    * when. It is no use of the key. It asks every node, so it is meant for debugging. The deadline holds for each round
    * of questions, and tags and chunks need further rounds. Eight explanations run at a time, and others wait.
-   * @throws HengeError if no copy of the key answers: UNSUPPORTED if their nodes run an older release
+   * @throws HengeError if no copy of the key responds: UNSUPPORTED if their nodes run an older release
    */
   explain(key: Key, options?: Pick<CallOptions, 'deadlineMs' | 'signal'>): Promise<Explanation> {
     return explain({ parts: this.#parts, prefix: this.#prefix }, key, options);
@@ -328,7 +328,7 @@ export class Keyspace<V = unknown> {
     return this.#calls.lock(name, options);
   }
 
-  /** The lock's holder, or undefined if it is free. For people and dashboards: the answer may be outdated. */
+  /** The lock's holder, or undefined if it is free. For people and dashboards: the result may be outdated. */
   lockHolder(name: string): Promise<LockHolder | undefined> {
     return this.#calls.lockHolder(name);
   }

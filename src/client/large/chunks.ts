@@ -21,7 +21,7 @@ const TRANSFERS_MAX = 16;
 /** Requests without a value that are sent at a time. A touch makes a leader send the chunk to its replicas. */
 const BATCH_MAX = 32;
 
-/** The part of the fleet that large values need. */
+/** The part of the request router that large values need. */
 export interface Target {
   every(ms: number, run: () => void): () => void;
   /** The nodes' `--max-value`; undefined until a node has said it. */
@@ -207,7 +207,7 @@ function expiring(draft: Draft, ttlMs: number): Draft {
   return draft;
 }
 
-/** Asks for every chunk, batch by batch, until an answer is false. No request is in flight when it settles. */
+/** Asks for every chunk, batch by batch, until a result is false. No request is in flight when it settles. */
 async function forAll(job: Job, head: Head, ask: (key: Key) => Promise<boolean>): Promise<boolean> {
   const count = chunkCountOf(head);
   for (let from = 0; from < count; from += BATCH_MAX) {

@@ -1,8 +1,8 @@
 /**
  * Values beyond the nodes' `--max-value`: the key holds a head (head.ts), and the bytes are in chunks under other keys.
  *
- * This is the last step of a request before the fleet, after compression. It turns a SET that is too large into an
- * upload and a head. It also makes chunks follow their head when that is touched, deleted or replaced.
+ * This is the last step of a request before the request router, after compression. It turns a SET that is too large
+ * into an upload and a head. It also makes chunks follow their head when that is touched, deleted or replaced.
  */
 
 import { Encoding, Limit, Opcode, RequestFlag } from '../../protocol/index.js';

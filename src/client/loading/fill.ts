@@ -178,11 +178,11 @@ export class Fill<T = unknown> {
   /**
    * `previous`: a fill of the same key that must end first. `onEnd` is called just before the promise settles.
    *
-   * Hot path of a miss: with the lease and a free turn, it waits only for the loader and for the write.
+   * Hot path of a miss: with the lease and a free permit, it waits only for the loader and for the write.
    */
   async run(previous: Previous | undefined, onEnd: (outcome: Outcome | undefined) => void): Promise<Outcome> {
     let outcome: Outcome | undefined;
-    // The first caller joins meanwhile: a nested load must be known as such when it asks for a turn.
+    // The first caller joins meanwhile: a nested load must be known as such when it asks for a permit.
     await undefined;
     try {
       if (previous !== undefined) await this.#waitFor(previous.load, previous.ended);
@@ -256,7 +256,7 @@ export class Fill<T = unknown> {
     const expectsTags = task.tags !== undefined || this.start.hadTags === true;
     const tags = new LoadTags(base, { scope, deadlineMs, sentBefore: this.#read.sentBefore, expectsTags }, task.tags);
     const endRenewal = base.renewals.add(() => {
-      // The loaders that hold all turns may wait for another process, whose loaders in turn wait for this lease.
+      // The loaders that hold all permits may wait for another process, whose loaders in turn wait for this lease.
       this.#tell(base.permits.isStuck(load) ? RequestFlag.GIVE_BACK : RequestFlag.RENEW);
       tags.renew();
     });
@@ -286,12 +286,12 @@ export class Fill<T = unknown> {
   }
 
   /**
-   * Runs the loader, which has its turn, with a deadline. When that passes, the loader's signal fires and the callers
+   * Runs the loader, which has its permit, with a deadline. When that passes, the loader's signal fires and the callers
    * get an error.
    */
   #runLoader(tags: LoadTags): Promise<T> {
     const { base, task, load } = this;
-    // All callers may have left while the loader waited for its turn.
+    // All callers may have left while the loader waited for its permit.
     if (this.#controller?.signal.aborted) {
       base.permits.release(load);
       throw this.#controller.signal.reason;

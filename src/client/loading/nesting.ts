@@ -39,7 +39,7 @@ export class Load extends Ticket {
     return load?.isRunning ? load : undefined;
   }
 
-  /** Calls the loader, which has its turn. Calls of getOrSet that it makes until `leave` are nested in this load. */
+  /** Calls the loader, which has its permit. Calls of getOrSet that it makes until `leave` are nested in this load. */
   enter<Given, T>(loader: (given: Given) => T, given: Given): T {
     loadersRunning++;
     return context.run(this, loader, given);

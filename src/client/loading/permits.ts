@@ -1,25 +1,25 @@
 /**
  * Limits how many loaders of one client run at once, without deadlock when loaders wait for other loads.
  *
- * A loader that waits for another load keeps its turn, and lends it to one of the loads that it waits for. So each
- * waiting loader has a load that makes progress, and top-level calls cannot use the turns of waiting loaders.
- * A load of another client cannot use the lender's turn. It takes the place of a waiting loader of its own client.
+ * A loader that waits for another load keeps its permit, and lends it to one of the loads that it waits for. So each
+ * waiting loader has a load that makes progress, and top-level calls cannot use the permits of waiting loaders.
+ * A load of another client cannot use the lender's permit. It takes the place of a waiting loader of its own client.
  *
- * Free turns go to nested loads first, because they finish work that has begun, and then to the others in order.
+ * Free permits go to nested loads first, because they finish work that has begun, and then to the others in order.
  */
 
 import { HengeError } from '../base/errors.js';
 import { LinkedMap } from '../base/linked-map.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
 
-/** Most top-level loads that wait for a turn. Nested loads have no limit but the deadlines of their waiters. */
+/** Most top-level loads that wait for a permit. Nested loads have no limit but the deadlines of their waiters. */
 const QUEUED_MAX = 10_000;
-/** Longest time that a top-level load waits for its turn. */
+/** Longest time that a top-level load waits for its permit. */
 const QUEUED_MS_MAX = 10_000;
 
 /** A load as a node in the graph of who waits for whom. The graph spans clients, and has no cycles (nesting.ts). */
 export class Ticket {
-  /** Its loader has a turn. */
+  /** Its loader has a permit. */
   isRunning = false;
   /** Most loads are in no edge of the graph, so these are made on first use. */
   #waiters: Set<Ticket> | undefined;
@@ -68,11 +68,11 @@ export class Permits {
   #runningCount = 0;
   /** Running loaders that wait for other loads. */
   readonly #blocked = new Set<Ticket>();
-  /** Running loaders that use the turn of another one. */
+  /** Running loaders that use the permit of another one. */
   readonly #borrowing = new Set<Ticket>();
   /** The borrower of each lender. */
   readonly #loans = new Map<Ticket, Ticket>();
-  /** Loads that wait for a turn, in order, each with the function that begins it. */
+  /** Loads that wait for a permit, in order, each with the function that begins it. */
   readonly #queued = new LinkedMap<Ticket, () => void>();
   /** The queued loads that each waiter waits for. */
   readonly #nested = new Map<Ticket, Set<Ticket>>();
@@ -87,12 +87,12 @@ export class Permits {
     return this.#runningCount - this.#blocked.size < this.runningMax;
   }
 
-  /** The load waits for a turn, and all loaders that have one wait for other loads. */
+  /** The load waits for a permit, and all loaders that have one wait for other loads. */
   isStuck(ticket: Ticket): boolean {
     return this.#queued.has(ticket) && this.#blocked.size === this.#runningCount;
   }
 
-  /** Gives the load a turn: at once if it returns nothing. Rejects with LOADS_FULL. */
+  /** Gives the load a permit: at once if it returns nothing. Rejects with LOADS_FULL. */
   acquire(ticket: Ticket): Promise<void> | undefined {
     if (this.isBusy || ticket.waiters.size > 0) return this.#awaitPermit(ticket);
     this.#setRunning(ticket, true);

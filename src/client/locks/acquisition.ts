@@ -144,7 +144,7 @@ export class Acquisition {
     if (store.router.topology === undefined) await store.router.known(store.deadlineMs);
     const writing = store.setLock(this.key, this.#beginWrite(token), ifVersion);
     let sentAt = this.#sentAt;
-    // TLS takes one write in each turn of the event loop, so a renewal may leave a whole pause later.
+    // TLS takes one write in each iteration of the event loop, so a renewal may leave a whole pause later.
     store.beforeRenewal(this.key, writing, () => {
       sentAt = this.parts.leaseClock.now();
     });

@@ -34,7 +34,7 @@ export interface LockKeyWrite {
 
 export class LockStore {
   readonly #draft = new Draft();
-  /** When leaders were found to be too old, by name. A connection through an entry does not show their features. */
+  /** When leaders were found to be too old, by name. A connection through a forwarder does not show their features. */
   readonly #oldNodes = new Map<string | undefined, number>();
 
   constructor(

@@ -47,7 +47,7 @@ function mayBePrimitive({ encoding, bytes }: Kept): boolean {
   return encoding !== Encoding.FRESH_UNTIL && encoding !== Encoding.MARKED && encoding !== Encoding.BYTES;
 }
 
-/** The answer with its value decompressed. Undefined if it then has more than `bytesMax`, or is corrupt. */
+/** The response with its value decompressed. Undefined if it then has more than `bytesMax`, or is corrupt. */
 export function decompressed(kept: Kept, bytesMax: number): Kept | undefined {
   if (kept.bytes.length > bytesMax) return undefined;
   try {
@@ -64,7 +64,7 @@ export function decompressed(kept: Kept, bytesMax: number): Kept | undefined {
     bytes[at - 1] = encoding;
     return { ...kept, bytes };
   } catch {
-    // The read that decodes the answer reports the error.
+    // The read that decodes the response reports the error.
     return undefined;
   }
 }

@@ -1,12 +1,13 @@
 /**
- * The near cache: keeps values that this process has read, for as long as the key's leader would answer the same.
+ * The near cache: keeps values that this process has read, for as long as the key's leader would return the same.
  *
  *   read ──▶ kept? ──yes──▶ value              event of the key, own write ──▶ forget the key
  *              └──no──▶ leader ──▶ kept         gap ─────────────────────────▶ forget all keys
  *
- * An event may overtake the answer to an earlier read. So if a key changes while it is being read, the answer is not
- * kept. While events may be missed, nothing is kept at all. Events may also be late, because this process was paused or
- * the network drops them. So values are served only while every node has confirmed the watch within SILENCE_MS_MAX.
+ * An event may overtake the response to an earlier read. So if a key changes while it is being read, the response is
+ * not kept. While events may be missed, nothing is kept at all. Events may also be late, because this process was
+ * paused or the network drops them. So values are served only while every node has confirmed the watch within
+ * SILENCE_MS_MAX.
  *
  * A full cache does not keep every value (admission.ts). Keys that are not watched can be kept too, for a moment, if
  * they are hot (hot-keys.ts).
@@ -28,7 +29,7 @@ import type { NearSettings } from './options.js';
 
 /** Hits and misses of a near cache since its client was made. */
 export interface NearCounts {
-  /** Reads that the near cache answered. */
+  /** Reads that the near cache served. */
   readonly hits: number;
   /** Reads that went to a node. */
   readonly misses: number;
@@ -63,7 +64,7 @@ export class Near implements Watcher {
   readonly #hot: HotKeys<Item> | undefined;
   /**
    * For each key that is being read, when its oldest read began, unless the key has changed since. Only this read's
-   * answer is kept: the newest read of a busy key would be replaced before any answer comes.
+   * response is kept: the newest read of a busy key would be replaced before any response comes.
    */
   readonly #readings = new Map<string, Moment>();
   #isWhole = false;
@@ -174,7 +175,7 @@ export class Near implements Watcher {
     return this.#heardAt !== undefined && msSince(this.#heardAt, nowMs) >= SILENCE_MS_MAX;
   }
 
-  /** Asks a node, and keeps the answer if it may. Hot path: no promise for a key that is not kept. */
+  /** Asks a node, and keeps the response if it may. Hot path: no promise for a key that is not kept. */
   read(key: Key, ask: () => Promise<Kept | Lease>): Promise<Kept | Lease> {
     if (typeof key !== 'string' || this.#readings.has(key)) return ask();
     const admitted = this.watches(key) ? this.#admit(key) : this.#hot?.sketch.isHot(key) && 'hot';
@@ -244,7 +245,7 @@ export class Near implements Watcher {
     this.gap(false);
   }
 
-  /** Returns the answer, decompressed if it was kept. */
+  /** Returns the response, decompressed if it was kept. */
   #keep(key: string, response: Kept, isTrial: boolean): Kept {
     const plain = response.isFromLeader ? decompressed(response, VALUE_BYTES_MAX) : undefined;
     if (plain === undefined) return response;
@@ -266,7 +267,7 @@ export class Near implements Watcher {
     this.#hot?.keep(key, { item, bytes: item.bytes, ttlMs, askedAt }, this.clock());
   }
 
-  /** Removes the oldest items that were not read since their last turn. Items that were read get another turn. */
+  /** Removes the oldest items that were not read since their last check. Items that were read get another chance. */
   #makeRoom(): void {
     const items = this.#items;
     while (items.size > this.settings.items || items.bytes > this.settings.bytesMax) {
@@ -293,7 +294,7 @@ export class Near implements Watcher {
 }
 
 /**
- * Whether the near cache may answer a read. It may not if the caller chose a read level: that asks for an answer from
+ * Whether the near cache may serve a read. It may not if the caller chose a read level: that asks for a response from
  * nodes.
  */
 export const isForNear = (options: ReadOptions | undefined): boolean =>

@@ -23,7 +23,7 @@ import type { KeyTable } from './key-table.js';
 import { isBlind, type StartedWrite, StartedWrites, signatureOf } from './started-writes.js';
 import { fail, lateError, noResponseError, type Waiter } from './waiter.js';
 
-/** Hands writes to the fleet. */
+/** Hands writes to the request router. */
 export interface Writer {
   /** Whether the value may have to go in chunks. */
   isUpload(draft: Draft): boolean;
@@ -257,7 +257,7 @@ export class KeyQueue extends StartedWrites {
     draft.tracker = write;
     try {
       const result = this.parts.writer.issue(draft);
-      // The fleet has refused it without making a call.
+      // The request router has refused it without making a call.
       if (write.call === undefined) write.endWith(result);
       return result;
     } catch (error) {
@@ -269,7 +269,7 @@ export class KeyQueue extends StartedWrites {
   }
 
   /**
-   * Sends a read while earlier writes are open. If they all fail, its response stands: so replicas still answer within
+   * Sends a read while earlier writes are open. If they all fail, its response stands: so replicas still respond within
    * the deadline while a write waits in vain for the leader.
    */
   #readBehind(draft: Draft, sequence: number, isPipelined: boolean): Promise<unknown> {
@@ -302,7 +302,7 @@ export class KeyQueue extends StartedWrites {
       // A shared request has the latest deadline of its callers.
       const sinceMs = call === undefined || call.sharers !== undefined ? issuedAt : call.deadlineAt - deadlineMs;
       const current = this.#readAgain({ draft: again, sequence, sinceMs }, effects, response);
-      // Replicas must answer in a failover, and a degraded read may lack a write at `one`.
+      // Replicas must respond in a failover, and a degraded read may lack a write at `one`.
       const mayLack = call?.is(Mark.HAS_PARTS) && (this.flags & RequestFlag.LEVEL_MASK) === 0;
       return mayLack ? current.catch((error) => (error?.retryable ? response : current)) : current;
     };

@@ -1,7 +1,7 @@
 /**
  * Keeps one client's calls on a key in the order in which they were made. Every request of a public method passes here.
  *
- *   draft ──▶ behind a clear? ──▶ stamp, compression ──▶ the key's queue (key-queue.ts) ──▶ writer ──▶ fleet
+ *   draft ──▶ behind a clear? ──▶ stamp, compression ──▶ the key's queue (key-queue.ts) ──▶ writer ──▶ request router
  *
  * Calls are numbered. A key has a queue only while calls meet on it (sole-writes.ts). A `clear` is a
  * call on every key with its prefix: it waits for their queues, and later calls wait for it.
@@ -99,7 +99,7 @@ export class KeyQueues {
     return this.#hold({ draft: steps?.prepare ? draft : copyOfDraft(draft), sequence, signal, steps }, isEncoded);
   }
 
-  /** Whether an earlier call may still change the key, so that no value in this process may answer a read. */
+  /** Whether an earlier call may still change the key, so that no value in this process may serve a read. */
   isBeingWritten(key: Key): boolean {
     if (this.open === 0) return false;
     const sequence = this.sequence ?? Number.POSITIVE_INFINITY;

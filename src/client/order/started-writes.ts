@@ -233,7 +233,7 @@ export abstract class StartedWrites {
     return hasOvertaken;
   }
 
-  /** Gives the answered call to the earliest write that was refused, and returns that write. */
+  /** Gives the call that has its response to the earliest write that was refused, and returns that write. */
   #swapWithRefused(write: StartedWrite): StartedWrite {
     if (!this.isDisturbed) return write;
     let other = this.first as StartedWrite;

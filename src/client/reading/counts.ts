@@ -88,7 +88,7 @@ export class ReadCounts {
       this.#taken = QUOTA / 2;
       this.#weight = Math.min(2 * this.#weight, WEIGHT_MAX);
     }
-    // A fixed gap could meet the same key of a loop every time.
+    // A fixed interval could meet the same key of a loop every time.
     this.#untilSample = this.#weight === 1 ? 1 : 1 + Math.floor(this.router.random() * (2 * this.#weight - 1));
   }
 }

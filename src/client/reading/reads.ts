@@ -110,7 +110,7 @@ export class Reads {
     return signal === undefined ? result : abortable(result, signal);
   }
 
-  /** The near cache, if it may answer the read. */
+  /** The near cache, if it may serve the read. */
   #nearFor({ key, resultKind }: Draft, options: ReadOptions | undefined): Near | undefined {
     const { near } = this.parts;
     if (near === undefined || !isForNear(options)) return undefined;
@@ -119,7 +119,7 @@ export class Reads {
       : undefined;
   }
 
-  /** What the opener must know of a drafted read. Begins to read the markers of the caller's tags. */
+  /** The facts that the value resolver needs about a drafted read. Begins to read the markers of the caller's tags. */
   #opening(
     draft: Draft,
     options: EntryOptions | undefined,
@@ -150,7 +150,7 @@ export class Reads {
     };
   }
 
-  /** A read whose answer the near cache may keep. */
+  /** A read whose response the near cache may keep. */
   #ask(key: Key, flags: number, options: ReadOptions | undefined): Promise<Kept | Lease> {
     return this.requests.send(
       this.requests.read(key, flags | RequestFlag.WANT_META, ResultKind.KEPT, options),

@@ -1,9 +1,9 @@
 /**
- * Completes the reads of wrapped values, which take further requests. Every kind of read ends here if its answer is
+ * Completes the reads of wrapped values, which take further requests. Every kind of read ends here if its response is
  * wrapped, if it may hold instances of registered classes, or if the call names tags.
  *
- *   answer ──▶ tagged? ──▶ read the markers ──▶ dead: a miss
- *                 └────────────────┴──────────▶ #finish: read the chunks, if any; the result that the call asked for
+ *   response ──▶ tagged? ──▶ read the markers ──▶ dead: a miss
+ *                   └────────────────┴──────────▶ #finish: read the chunks, if any; the result that the call asked for
  */
 
 import { AsyncResource } from 'node:async_hooks';

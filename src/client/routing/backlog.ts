@@ -2,8 +2,8 @@
  * Reads a backlog of responses before their callers go on. A socket holds only so much, so callers that compute on each
  * response would keep the later ones unread beyond their deadlines, although the node has sent them long ago.
  *
- * When deadlines pass in a slow turn while responses stream in, those callers are held back until all of their
- * responses are read. That happens once for a call, and for as long as the slow turn took at most.
+ * When deadlines pass in a slow iteration while responses stream in, those callers are held back until all of their
+ * responses are read. That happens once for a call, and for as long as the slow iteration took at most.
  */
 
 import { Opcode } from '../../protocol/index.js';

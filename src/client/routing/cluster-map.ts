@@ -116,7 +116,9 @@ export class ClusterMap {
     return false;
   }
 
-  /** A caller waits for the topology, a call may still be answered, or a node with an open breaker must be probed. */
+  /**
+   * A caller waits for the topology, a call may still get a response, or a node with an open breaker must be probed.
+   */
   get needsSweeps(): boolean {
     const isBusy = (link: NodeLink): boolean => link.pipeline.inFlight > 0 || (link.isUp && link.isBarred);
     return this.#waiters.count > 0 || this.#backlog.isOpen || [...this.allLinks()].some(isBusy);
@@ -156,7 +158,7 @@ export class ClusterMap {
     return this.routes?.idle.includes(name) === true;
   }
 
-  /** Whether a request that any node can answer should go to another one. */
+  /** Whether a request that any node can serve should go to another one. */
   isSlow(link: NodeLink): boolean {
     if (link.isDoubtful || this.routes?.topology.members[this.#links.indexOf(link)]?.isDemoted) return true;
     return this.#links.some((other) => other?.isUp && !other.isDoubtful && link.isMuchSlowerThan(other));
@@ -221,7 +223,10 @@ export class ClusterMap {
     return quotas?.map((quota) => ({ ...quota, copies: quota.copies.flatMap((member) => this.#links[member] ?? []) }));
   }
 
-  /** A member of the slot's row stops gracefully and still answers, so the slot's leader will get all its writes. */
+  /**
+   * A member of the slot's replica set stops gracefully and still responds, so the slot's leader will get all its
+   * writes.
+   */
   hasStoppingCopy(slot: Slot): boolean {
     const members = this.routes?.topology.members ?? [];
     const isStopping = (member: number): boolean =>
@@ -235,7 +240,7 @@ export class ClusterMap {
     return this.routes.turn(slot, this.#links.indexOf(link));
   }
 
-  /** The empty name stands for a seed that answers and is no member. */
+  /** The empty name stands for a seed that responds and is no member. */
   linkNamed(nodeName: string): NodeLink | undefined {
     if (nodeName === '') return this.#seeds.links.find((link) => link.isUp);
     return this.#links[this.routes?.topology.members.findIndex(({ name }) => name === nodeName) ?? -1];
@@ -362,7 +367,7 @@ export class ClusterMap {
     this.#look();
     if (!link.isDoubtful) return;
     if (this.hasOtherCopies) {
-      // Calls that no other copy can answer stay: repeating them would only give a slow node more to do.
+      // Calls that no other copy can serve stay: repeating them would only give a slow node more to do.
       const isWanted = (call: Call): boolean =>
         (call.isOrdinaryRead || call.isPart) && this.detourOf(slotOf(call.key)) !== undefined;
       this.events.returned(link, link.pipeline.takeOver(isWanted));
@@ -370,7 +375,7 @@ export class ClusterMap {
     this.#returnReads(link);
   }
 
-  /** Hands back the calls that wait for a doubtful link, because other copies may answer them. */
+  /** Hands back the calls that wait for a doubtful link, because other copies may serve them. */
   #returnReads(link: NodeLink): void {
     if (this.hasOtherCopies && !this.isClosed) this.events.returned(link, link.pipeline.withdraw());
   }

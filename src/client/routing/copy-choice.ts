@@ -13,7 +13,7 @@ import type { Routes } from './routes.js';
 const SLOW_COST = 4_000_000;
 const DEMOTED_COST = 2_000_000;
 const OTHER_ZONE_COST = 1_000_000;
-/** How long a replica that has answered NOT_IN_SYNC gets no reads for the slots of that leader. */
+/** How long a replica that has responded with NOT_IN_SYNC gets no reads for the slots of that leader. */
 const LAGGING_MS = 1_000;
 const ROTATION_MASK = 0xffff;
 

@@ -1,11 +1,11 @@
 /**
- * Reads that other copies answer instead of the leader. Each copy is asked for a part of the call.
+ * Reads that other copies serve instead of the leader. Each copy is asked for a part of the call.
  * The rules are in copy-read.ts and health.ts; this file applies them to links.
  *
- *   call ──▶ part to a copy ─▶ answer ┐
- *        └─▶ part to a copy ─▶ answer ┴▶ the newest answers the call
+ *   call ──▶ part to a copy ─▶ response ┐
+ *        └─▶ part to a copy ─▶ response ┴▶ the newest completes the call
  *
- * A part is answered or fails once. Answers that come after the call has ended are ignored.
+ * A part gets a response or fails once. Responses that come after the call has ended are ignored.
  */
 
 import { Hint, type ResponseFrame } from '../../protocol/index.js';
@@ -18,11 +18,11 @@ import type { NodeLink } from '../connection/link.js';
 import type { ClusterMap } from './cluster-map.js';
 
 export interface DetourEvents {
-  /** Other copies answered a call instead of its leader, for so many callers. */
+  /** Other copies served a call instead of its leader, for so many callers. */
   degraded(reads: number): void;
   /**
-   * Too few copies answered, and the call is handed back. `newer`: a copy is in an epoch that this client does not know
-   * yet, so the wrong copies may have been asked.
+   * Too few copies responded, and the call is handed back. `newer`: a copy is in an epoch that this client does not
+   * know yet, so the wrong copies may have been asked.
    */
   short(call: Call, newer?: { readonly link: NodeLink; readonly epoch: number }): void;
   isOverdue(call: Call): boolean;
@@ -37,7 +37,7 @@ export class Detours {
     private readonly events: DetourEvents,
   ) {}
 
-  /** The copies that can answer the call instead of its leader; undefined if there are too few. */
+  /** The copies that can serve the call instead of its leader; undefined if there are too few. */
   copiesFor(call: Call): readonly Quota<NodeLink>[] | undefined {
     return call.isOrdinaryRead ? this.map.detourOf(slotOf(call.key)) : undefined;
   }
@@ -53,7 +53,7 @@ export class Detours {
     return waits ? undefined : this.copiesFor(call);
   }
 
-  /** Asks these copies and answers the call, or hands it back through `short`. No pipeline may have the call. */
+  /** Asks these copies and completes the call, or hands it back through `short`. No pipeline may have the call. */
   begin(call: Call, quotas: readonly Quota<NodeLink>[]): void {
     const read = new CopyRead<NodeLink, ResponseFrame>(quotas);
     const epochKnown = this.map.routes?.topology.epoch ?? 0;

@@ -1,5 +1,5 @@
 /**
- * Finds out whether calls can be served: every slot has a leader, and each leader answers and accepts writes. It asks
+ * Finds out whether calls can be served: every slot has a leader, and each leader responds and accepts writes. It asks
  * the leaders for their statistics, which needs no right and touches no key.
  */
 

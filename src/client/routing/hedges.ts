@@ -1,5 +1,5 @@
 /**
- * Hedged reads: a second copy is asked when the first one is late, and the first answer counts.
+ * Hedged reads: a second copy is asked when the first one is late, and the first response counts.
  *
  * A slow node raises its own percentiles, so a threshold made of them fails when it is needed. Cassandra's speculative
  * retry caps it by a fixed time (CASSANDRA-14293); here the other copy's latency caps it. Hedges are paid from a
@@ -37,7 +37,7 @@ export class Hedges {
   readonly #variations: number;
   #watched = 0;
 
-  /** `toLeader` takes back a call that its replica did not answer. */
+  /** `toLeader` takes back a call that its replica did not serve. */
   constructor(
     private readonly map: ClusterMap,
     percentile: number,
@@ -55,7 +55,7 @@ export class Hedges {
     return copy;
   }
 
-  /** Lets the copy answer a call that no pipeline has. */
+  /** Lets the copy serve a call that no pipeline has. */
   divert(call: Call, copy: NodeLink): void {
     const failed = (): void => this.toLeader(call);
     copy.pipeline.adopt(call.partFor(ReadFlag.NEAREST, (frame) => respond(call, frame), failed, true));

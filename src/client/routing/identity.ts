@@ -1,10 +1,10 @@
 /**
  * Decides whether a node belongs to this client's cluster. Addresses are reused, and two clusters may have the same
- * node names and numbers. The first node that answers defines the cluster.
+ * node names and numbers. The first node that responds defines the cluster.
  *
- * A node names its cluster in its answer to HELLO. Nodes of the release 82fccb06 do not, so their topology is compared
- * with the client's. That cannot tell apart two clusters that agree in names, numbers and addresses, unless the other
- * one has a lower epoch.
+ * A node names its cluster in its response to HELLO. Nodes of the release 82fccb06 do not, so their topology is
+ * compared with the client's. That cannot tell apart two clusters that agree in names, numbers and addresses, unless
+ * the other one has a lower epoch.
  */
 
 import { Opcode, type ResponseFrame, requestFrame, Status } from '../../protocol/index.js';
@@ -21,7 +21,7 @@ export class Identity {
   /** The newest topology of the cluster. */
   topology: Topology | undefined;
 
-  /** The last step of a handshake: yields requests, and gets their answers. @throws TypeError for a bad topology */
+  /** The last step of a handshake: yields requests, and gets their responses. @throws TypeError for a bad topology */
   *check(welcome: Welcome): Generator<Buffer, Kinship, ResponseFrame> {
     let kinship = this.#judge(welcome, undefined);
     for (let asks = 0; kinship === 'unknown' && asks < ASKS_MAX; asks++) {

@@ -1,4 +1,4 @@
-/** Links that the client has no more use for. Each stays open until the calls in flight on it are answered. */
+/** Links that the client has no more use for. Each stays open until the calls in flight on it have their responses. */
 
 import { HengeError } from '../base/errors.js';
 import type { Call } from '../calls/call.js';
@@ -9,7 +9,7 @@ export class LeavingLinks {
 
   constructor(private readonly returned: (link: NodeLink, calls: readonly Call[]) => void) {}
 
-  /** Unsent calls are routed again. Sent calls are still answered, or routed again when they are refused. */
+  /** Unsent calls are routed again. Sent calls still get their responses, or are routed again when they are refused. */
   add(links: readonly NodeLink[]): void {
     for (const link of links) {
       const unsent = link.pipeline.withdraw();

@@ -10,7 +10,7 @@ export interface RoutingOptions {
   readonly addressMap?: Readonly<Record<string, string>> | ReadonlyMap<string, string> | undefined;
   /** Zone in which this process runs. A `nearest` read prefers copies in the same zone. */
   readonly zone?: string | undefined;
-  /** How long connect() waits for a seed to answer, in milliseconds. Default 5,000. */
+  /** How long connect() waits for a seed to respond, in milliseconds. Default 5,000. */
   readonly connectDeadlineMs?: number | undefined;
 }
 

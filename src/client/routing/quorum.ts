@@ -3,7 +3,7 @@
 import type { Topology } from './routes.js';
 
 /**
- * - `enough`: a majority of a key's copies can answer.
+ * - `enough`: a majority of a key's copies can respond.
  * - `alone`: the cluster is one node, whose copy is the only one.
  * - `short`: more copies exist or will, but too few are there for `quorum`.
  */

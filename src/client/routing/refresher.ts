@@ -37,7 +37,7 @@ export class Refresher {
     private readonly adopt: (topology: Topology) => void,
   ) {}
 
-  /** The link that is most likely to answer soon, if one is up. */
+  /** The link that is most likely to respond soon, if one is up. */
   get bestLink(): NodeLink | undefined {
     return this.#bestBut([]);
   }

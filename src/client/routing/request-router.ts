@@ -2,7 +2,7 @@
  * Sends each request to the right node, and sends it again, or elsewhere, if that fails. The rules are in routes.ts and
  * retry.ts, and cluster-map.ts knows the nodes. This file adds the timers and the clock.
  *
- *   issue ──▶ slot ──▶ link ──▶ answer
+ *   issue ──▶ slot ──▶ link ──▶ response
  *                        │ refused, lost ──▶ judge ──▶ held by slot ──▶ link of the newest table
  *                        └ leader in doubt, not ready ──▶ an ordinary read goes round it (detours.ts)
  */
@@ -43,7 +43,7 @@ import type { Topology } from './routes.js';
 import type { Watchable } from './watches.js';
 
 export interface RouterEvents extends Omit<ClusterEvents, 'refused' | 'lost' | 'returned'> {
-  /** Number of reads that other copies answered instead of the leader, since the last such event. */
+  /** Number of reads that other copies served instead of the leader, since the last such event. */
   degraded(count: number): void;
 }
 
@@ -59,7 +59,7 @@ type Begun = (call: Call) => void;
 export class RequestRouter {
   /** The public methods refuse new calls. Open ones may send further requests until `close`. */
   isClosing = false;
-  /** Checks the deadlines of calls that have not reached the fleet. Returns whether any are left. */
+  /** Checks the deadlines of calls that have not reached the request router. Returns whether any are left. */
   onSweep = (): boolean => false;
   readonly #map: ClusterMap;
   readonly #held: HeldCalls;
@@ -210,7 +210,7 @@ export class RequestRouter {
     return this.#deadlines.msLeft(deadlineAt);
   }
 
-  /** The time that the key's leader has lately needed at least; 0 if other copies may answer for it. */
+  /** The time that the key's leader has lately needed at least; 0 if other copies may respond for it. */
   roundTripMsOf(key: Key): number {
     const link = this.#map.leaderOf(slotOf(key));
     return link?.isDoubtful === false ? link.roundTrip.lastingMs : 0;
@@ -270,7 +270,7 @@ export class RequestRouter {
     return link === undefined ? this.#issueChecked(draft) : link.pipeline.append(draft, this.sharedReads);
   }
 
-  /** Tells the node that answers at this level how reads of the key have ended, if it can be told. */
+  /** Tells the node that responds at this level how reads of the key have ended, if it can be told. */
   report(key: Key, purpose: number, { reads = 1, level = 0 }): void {
     const slot = slotOf(key);
     const link = level === ReadFlag.NEAREST ? this.#map.nearestTo(slot) : this.#map.leaderOf(slot);
@@ -390,7 +390,7 @@ export class RequestRouter {
     });
   }
 
-  /** The same with the frame at the end of this chunk. */
+  /** The same with the frame at the end of this frame buffer. */
   #issueIn(buffer: FrameBuffer, draft: Draft, take: Begun): Promise<unknown> {
     const bytes = writeFrame(buffer, draft, 0, this.#map.valueBytesMax);
     const joined = this.sharedReads.join(draft, buffer);
@@ -428,7 +428,7 @@ export class RequestRouter {
     // The push with the leader's address may have been missed.
     if (link === undefined && this.#map.routes !== undefined) this.#map.refresher.refreshSoon();
     const copies = this.#detours.copiesFor(call);
-    // A slow leader will answer in the end; a dead one will soon have a successor.
+    // A slow leader will respond in the end; a dead one will soon have a successor.
     const isOnlySlow = link?.isUp === true && !link.isBarred;
     const waitsForOthers = call.isOrdinaryRead && this.#map.hasOtherCopies && !isOnlySlow;
     if (this.#map.isClosed) call.fail(closedError());
@@ -553,7 +553,7 @@ export class RequestRouter {
   }
 
   #again(call: Call, kind: RetryReasonKind, status: number, delayMs: number, from: Failed | undefined): void {
-    // A replica that is not in sync refused the read, so only the leader may answer it.
+    // A replica that is not in sync refused the read, so only the leader may serve it.
     if (kind === 'notInSync') call.level = ReadFlag.PRIMARY;
     if (!isKeyed(call.opcode)) {
       if (from !== undefined) setTimeout(() => this.#adopt(from.link, call), delayMs);

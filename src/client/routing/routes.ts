@@ -1,12 +1,12 @@
 /**
- * Decides where a request goes, from a topology and its rows. Pure.
+ * Decides where a request goes, from a topology and its replica sets. Pure.
  *
- *   row of a slot      B        C        D          A            (A is away)
+ *   replica set        B        C        D          A            (A is away)
  *   role               MEMBER   MEMBER   STAND_IN   AWAY
  *                      leads    is read  begins empty
  *
  * Writes and ordinary reads go to the leader. A `nearest` read goes to the leader or another member. A read whose
- * leader cannot answer goes to enough other copies to find every write that a quorum acknowledged (copy-read.ts).
+ * leader cannot serve goes to enough other copies to find every write that a quorum acknowledged (copy-read.ts).
  *
  * While the list of members changes, one of two nodes leads a slot. Nodes tell the client of the slots that they have
  * handed over. If it asks the wrong one all the same, that node refuses, and the client turns to the other one.
@@ -88,7 +88,7 @@ export interface Topology {
 /** Stands for a leader that was not looked up yet. No member has this index. */
 const UNASKED = NO_NODE - 1;
 
-/** The rows of an epoch. Here a member is its index in the topology's list. */
+/** The replica sets of an epoch. Here a member is its index in the topology's list. */
 export class Routes {
   /**
    * For each slot the member that leads it, NO_NODE, or UNASKED. A leader is looked up when its slot is first needed:
@@ -98,7 +98,7 @@ export class Routes {
   readonly #findLeader: (slot: number) => number;
   /** For each node number its member; NO_NODE, or nothing, for unused numbers. */
   readonly #members: Uint16Array;
-  /** Made when a row is first needed. Most requests need only the leaders. */
+  /** Made when a replica set is first needed. Most requests need only the leaders. */
   #findReplicaSet: ((slot: number) => EpochReplicaSets) | undefined;
   #idle: readonly string[] | undefined;
 
@@ -162,12 +162,12 @@ export class Routes {
     return leader === NO_NODE ? others : [leader, ...others];
   }
 
-  /** All members of the slot's row, including those that are away or not in sync. */
+  /** All members of the slot's replica set, including those that are away or not in sync. */
   replicaSetOf(slot: number): number[] {
     return this.#inReplicaSet(slot, () => true);
   }
 
-  /** The members in a slot's row whose entry, a ReplicaRole with its RowMarks, is wanted. */
+  /** The members in a slot's replica set whose role bits, a ReplicaRole with its ReplicaMarks, are wanted. */
   #inReplicaSet(slot: number, isWanted: (roleBits: number) => boolean): number[] {
     this.#findReplicaSet ??= replicaSetFinder(this.topology);
     const { replicaSets: numbers, roles } = this.#findReplicaSet(slot);
@@ -196,14 +196,14 @@ export class Routes {
   }
 
   /**
-   * The copies for a read that its leader did not answer: the replicas first, and last the leader, which answers such a
+   * The copies for a read that its leader did not serve: the replicas first, and last the leader, which serves such a
    * read while it takes over. Copies that `isUsable` rejects are left out. Undefined if too few are left, or if the
    * cluster keeps one copy.
    *
    * The copies are enough to find every write that a quorum acknowledged. While the list of members changes, only the
    * nodes know whether a slot's quorums are of its present members or of its new ones. So the copies cover both.
-   * Stand-ins acknowledge writes beside a member that is bypassed or returning, so such a row has more quorums to
-   * cover.
+   * Stand-ins acknowledge writes beside a member that is bypassed or returning, so such a replica set has more quorums
+   * to cover.
    */
   detourOf(slot: number, isUsable: (member: number) => boolean): readonly Quota<number>[] | undefined {
     const { rf, nextRf, members: all } = this.topology;
@@ -219,7 +219,8 @@ export class Routes {
     const copies = this.copiesOf(slot);
     const voters = this.#inReplicaSet(slot, (roleBits) => roleOf(roleBits) !== ReplicaRole.RECEIVER);
     const bypassed = voters.filter((member) => all[member]?.isBypassed && !copies.includes(member));
-    // With up to three copies, a row with a returning member has so few others that all are asked, the leader too.
+    // With up to three copies, a replica set with a returning member has so few others that all are asked, the leader
+    // too.
     const widens = (member: number): boolean =>
       all[member]?.isDemoted === true || (rf > 3 && all[member]?.state === 'returning');
     const wide = voters.length > rf && voters.some(widens) ? voters : [];
@@ -233,7 +234,7 @@ export class Routes {
   }
 }
 
-/** Parses a topology that a node sent as an answer. @throws TypeError if it is invalid */
+/** Parses a topology that a node sent as a response. @throws TypeError if it is invalid */
 export function parseTopology(json: string): Topology {
   const { topology } = parsePushed(json);
   if (topology === undefined) throw new TypeError('this topology has no slot table; upgrade the nodes first');

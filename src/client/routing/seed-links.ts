@@ -26,7 +26,9 @@ export class SeedLinks {
     }
   }
 
-  /** Connects to the seeds that have never answered: one of them may lead to a member that is not reached otherwise. */
+  /**
+   * Connects to the seeds that have never responded: one of them may lead to a member that is not reached otherwise.
+   */
   search(present: readonly NodeLink[]): void {
     const silent = this.addresses.filter((address) => !this.#responded.has(address));
     this.dial(present, silent);

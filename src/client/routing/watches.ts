@@ -53,7 +53,7 @@ interface Standing {
   /** Number of the next event expected. */
   next: number | undefined;
   isAsked: boolean;
-  /** How often an entry has ended the watch. */
+  /** How often a forwarder has ended the watch. */
   ends: number;
   /** When the newest confirmation was asked for. */
   heardAt: Moment | undefined;
@@ -66,7 +66,7 @@ const RESPONSE_MS_MAX = 1_000;
 export const SILENCE_MS_MAX = ASK_EVERY_MS + RESPONSE_MS_MAX;
 /** Bytes of an event before its key: kind, and length of the key. */
 const HEAD_BYTES = 3;
-/** The number in a frame with which an entry ends the watch. */
+/** The number in a frame with which a forwarder ends the watch. */
 const ENDED = 2n ** 64n - 1n;
 
 export class Watches implements Watchable {
@@ -193,7 +193,7 @@ export class Watches implements Watchable {
       const prefixes = hasSharedBells(link) ? this.#list : this.#listWithoutSharedBell;
       const draft = rawDraft(Opcode.WATCH, RESPONSE_MS_MAX, prefixes);
       const { extras } = (await link.pipeline.append(draft)) as ResponseFrame;
-      // The end of the watch may have come right behind this answer.
+      // The end of the watch may have come right behind this response.
       if (standing.ends === ends) {
         standing.next ??= Number(extras.readBigUInt64LE());
         standing.list = list;
@@ -237,7 +237,7 @@ export class Watches implements Watchable {
   }
 }
 
-/** Whether the link leads through an entry whose release passes no events on. */
+/** Whether the link leads through a forwarder whose release passes no events on. */
 const isMute = ({ isForwarded, features = 0 }: NodeLink): boolean =>
   isForwarded && (features & Feature.FORWARD_WATCH) === 0;
 

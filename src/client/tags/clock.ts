@@ -93,7 +93,7 @@ export class Clock {
       const found = await this.store.leased(clockKey(scope), deadlineAt);
       return 'bytes' in found ? { moment: found.version ?? NEVER } : { token: tokenOf(found) };
     } finally {
-      // `henge/testing` answers within the tick.
+      // `henge/testing` responds within the tick.
       this.#recent.delete(scope);
     }
   }

@@ -165,7 +165,7 @@ export class LoadStamps {
     const end = (stamp: LoadStamp): LoadStamp => {
       read.stamp = stamp;
       scope.last = read;
-      // `henge/testing` answers within the tick.
+      // `henge/testing` responds within the tick.
       this.sent = Math.max(this.sent, read.number);
       return stamp;
     };

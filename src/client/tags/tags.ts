@@ -18,9 +18,9 @@ import { Refill } from './refill.js';
 export interface Asking {
   /** The level of the call's read. Markers are read at `quorum` if the value is, and otherwise from their leaders. */
   readonly level: number;
-  /** Milliseconds on the fleet's clock. */
+  /** Milliseconds on the request router's clock. */
   readonly deadlineAt: number;
-  /** The near cache may answer. */
+  /** The near cache may serve the read. */
   readonly isNear: boolean;
 }
 

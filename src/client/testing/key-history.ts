@@ -1,4 +1,4 @@
-/** Remembers why keys of the in-memory node are gone, and answers `explain` as a real node does. */
+/** Remembers why keys of the in-memory node are gone, and responds to `explain` as a real node does. */
 
 import { EventKind, type KeyFacts, type MissCause, Status, type Version } from '../../protocol/index.js';
 import { LinkedMap } from '../base/linked-map.js';
@@ -68,7 +68,7 @@ export class KeyHistory implements Listener {
     if (expiresAt <= known.nowMs) return { ...known, removal: { cause: 'expired', atMs: expiresAt } };
     return {
       ...known,
-      // Epoch 1 and node 1, as in the node's other answers.
+      // Epoch 1 and node 1, as in the node's other responses.
       write: { version: `00000001${item.time.toString(16).padStart(16, '0')}0001` as Version, atMs },
       item: {
         encoding: item.encoding,

@@ -1,6 +1,6 @@
 /**
- * A node over a Map: it answers one request at a time like a real node, without sockets or copies. The fake client of
- * `henge/testing` asks it, and so do the development node (src/dev-node/) and the tests' reference server. It trusts
+ * A node over a Map: it responds to one request at a time like a real node, without sockets or copies. The fake client
+ * of `henge/testing` asks it, and so do the development node (src/dev-node/) and the tests' reference server. It trusts
  * the shape of requests, and evicts only if it is given a budget.
  */
 

@@ -1,6 +1,6 @@
 /**
- * A fleet without a network: each request is encoded as for a real node, and a node in this process answers it at once.
- * No timer and no turn of the event loop is needed, so it works under fake timers too.
+ * A request router without a network: each request is encoded as for a real node, and a node in this process responds
+ * to it at once. No timer and no iteration of the event loop is needed, so it works under fake timers too.
  */
 
 import { isWrite, Opcode, readRequest } from '../../protocol/index.js';

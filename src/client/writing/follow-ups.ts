@@ -1,5 +1,6 @@
 /**
- * The further steps of a write that has met an item with a wrapper. The opener judges that item as it does for reads.
+ * The further steps of a write that has met an item with a wrapper. The value resolver judges that item as it does for
+ * reads.
  *
  *   ifAbsent, increment, append   refused   no value: delete that version of the item, and write again
  *   ifVersion                     refused   a value: write again, now whatever the wrapper

@@ -53,7 +53,7 @@ export class Writes implements Writer {
     return this.parts.large.upload(draft);
   }
 
-  /** Makes the write ask for what its sequel needs. Undefined: the key's item does not matter. */
+  /** Makes the write ask for what its follow-up needs. Undefined: the key's item does not matter. */
   #prepare(draft: Draft): FollowUp | undefined {
     const { flags } = draft;
     const opcode = draft.opcode as OpcodeWith<{ change: 'KEY' }>;
