@@ -1,5 +1,5 @@
 /**
- * HTTP: GET /v1/cache/KEY at a fixed rate, against a bare node:http server that answers with the same bytes, and then
+ * HTTP: GET /v1/cache/KEY at a fixed rate, against a bare node:http server that responds with the same bytes, and then
  * at full speed. At the fixed rate latency is measured from the time at which a request was due (autocannon's
  * `overallRate`).
  *

@@ -1,7 +1,7 @@
 /**
  * One node against redis-server, valkey-server and memcached, each with one worker thread. The native load generator
  * uses 50 connections, 90 % gets and 10 % sets of 100-byte values over 100,000 existing keys. The server runs on one
- * core and the generator on the other. Every answer is checked.
+ * core and the generator on the other. Every response is checked.
  *
  * The generator never sleeps for long: the server's core would have to wake it, which it need not do for callers on
  * other machines. With few requests in flight the kernel takes most of every server's time, so the ratios are near 1.

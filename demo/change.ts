@@ -49,7 +49,7 @@ async function join(scene: Scene, tell: Tell, stopped: AbortSignal): Promise<voi
   await tellEnd(scene, tell, { what: `${name} leads ${percent(slots / SLOTS, 1)} of keys`, begin });
 }
 
-/** Reports the end of a change, a moment later, when waiting writes have been answered. */
+/** Reports the end of a change, a moment later, when waiting writes have their responses. */
 async function tellEnd(
   { traffic }: Scene,
   tell: Tell,

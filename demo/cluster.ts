@@ -38,7 +38,7 @@ export interface DemoCluster {
   killNode(node: string): Promise<void>;
   /** Adds this time to every round trip to SLOW_NODE. It needs the option `hasProxy`. */
   delayNode(roundTripMs: number): void;
-  /** Starts another node, which joins by itself. Resolves to its name when it answers. */
+  /** Starts another node, which joins by itself. Resolves to its name when it responds. */
   addNode(): Promise<string>;
   /** Limits the bytes per second that each node sends while members come and go. */
   limitRate(bytesPerSecond: number): Promise<void>;
@@ -50,7 +50,7 @@ export interface DemoCluster {
 }
 
 /**
- * Starts the cluster and resolves when every node answers. Throws an Error with an explanation if the cluster does not
+ * Starts the cluster and resolves when every node responds. Throws an Error with an explanation if the cluster does not
  * start. `portShift` is added to the usual ports. With `hasProxy`, a proxy has the data port of SLOW_NODE: unlike
  * a delay of packets, that needs no privilege.
  */

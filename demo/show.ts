@@ -85,7 +85,7 @@ export class Show {
 
   private async run(): Promise<void> {
     while (!this.isOver) {
-      // Reading may wait for a node that does not answer; the show goes on meanwhile.
+      // Reading may wait for a node that does not respond; the show goes on meanwhile.
       this.reading ??= this.readNodes().finally(() => {
         this.reading = undefined;
       });
@@ -112,7 +112,7 @@ export class Show {
     Object.assign(this.before, { at: now, requests, hits, lookups });
   }
 
-  /** A node that does not answer just now keeps its last figures. */
+  /** A node that does not respond just now keeps its last figures. */
   private async readNodes(): Promise<void> {
     const report = await readCluster(this.stage.client).catch(() => undefined);
     if (report === undefined) return;

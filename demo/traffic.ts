@@ -32,9 +32,9 @@ interface Signature {
 
 export interface Tally {
   requests: number;
-  /** Answered by the cache. */
+  /** Served by the cache. */
   hits: number;
-  /** Answered by the origin, through a look-up of its own. */
+  /** Served by the origin, through a look-up of its own. */
   misses: number;
   /** Waited for a look-up of the same city that another visitor had begun. */
   joined: number;
@@ -42,7 +42,7 @@ export interface Tally {
   /** Acknowledged signatures, and the repeated writes that they needed. */
   signatures: number;
   repeats: number;
-  /** Look-ups that replicas answered because the leader could not. */
+  /** Look-ups that replicas served because the leader could not. */
   degraded: number;
   /** The last error, to help find its cause. */
   lastError: string;

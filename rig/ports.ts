@@ -90,7 +90,7 @@ async function binds(socket: EventEmitter): Promise<boolean> {
     await once(socket, 'listening');
     return true;
   } catch (error) {
-    // Windows answers EACCES for ports that it keeps for itself.
+    // Windows returns EACCES for ports that it keeps for itself.
     if (['EADDRINUSE', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) return false;
     throw error;
   }

@@ -50,7 +50,7 @@ async function connect(context: Context, { seeds }: BenchCluster, near?: true): 
 async function outdatedMs(near: Henge, other: Henge): Promise<number[]> {
   const times: number[] = [];
   for (let change = 0; change < CHANGES; change++) {
-    // The first read fills the near cache, and the second one is answered from it.
+    // The first read fills the near cache, and the second one is served from it.
     for (let i = 0; i < 2; i++) await near.get(KEY);
     await other.set(KEY, change);
     const writtenAt = performance.now();

@@ -187,7 +187,7 @@ async function onWire<T>(door: Door, attempt: (wire: Wire) => Promise<T>): Promi
   }
 }
 
-/** Whether an HTTP request is answered with anything but a refusal. */
+/** Whether an HTTP request gets any response but a refusal. */
 async function isServed({ host, httpPort: port }: Aim, options: RequestOptions): Promise<boolean> {
   const headers = { 'x-henge-operator': '1' };
   const asked = request({ host, port, path: '/metrics', headers, agent: false, ...options }).end();

@@ -39,7 +39,7 @@ export class AskingProcess {
     return new AskingProcess(child);
   }
 
-  /** Resolves when all callers have an answer, or to undefined if the process is killed before. */
+  /** Resolves when all callers have a result, or to undefined if the process is killed before. */
   ask(key: string): Promise<Asked | undefined> {
     return new Promise((resolve) => {
       this.#onResponse = resolve;

@@ -9,7 +9,7 @@ export const AVAILABLE_CLIENTS = ['ioredis', 'node-redis', 'glide'] as const;
 export type AvailableClient = (typeof AVAILABLE_CLIENTS)[number] | 'memjs';
 
 export const DEADLINE_MS = 1_000;
-/** A read without an answer is sent again after this time, and may then reach the other copy. */
+/** A read without a response is sent again after this time, and may then reach the other copy. */
 const HEDGE_MS = 100;
 const EAGER_HEDGE_MS = 10;
 /** With more open reads the client itself is behind, and repeating them would only bury it. */
@@ -67,7 +67,7 @@ export async function connectAvailable(name: AvailableClient, seeds: readonly st
   };
 }
 
-/** Repeats `attempt` when it fails, and with `hedgeMs` also while it is silent. The first answer in time counts. */
+/** Repeats `attempt` when it fails, and with `hedgeMs` also while it is silent. The first response in time counts. */
 export function persist<T>(attempt: () => Promise<T>, hedgeMs?: number): Promise<T> {
   return new Promise((resolve, reject) => {
     let isOver = false;

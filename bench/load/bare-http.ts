@@ -1,6 +1,6 @@
 /**
- * A node:http server that answers every request with the same 100 bytes. Runs in its own process: `node bare-http.js
- * PORT`.
+ * A node:http server that responds to every request with the same 100 bytes. Runs in its own process:
+ * `node bare-http.js PORT`.
  */
 import { createServer } from 'node:http';
 

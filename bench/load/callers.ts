@@ -31,7 +31,7 @@ async function connectRedis(seeds: readonly string[]): Promise<Callers> {
     get: driver.get,
     set: (key, value) => driver.set(key, value, 0),
     increment: (key) => driver.increment(key, 0),
-    // In this Redis Cluster no replica answers for a master, so there are no events.
+    // In this Redis Cluster no replica serves reads for a master, so there are no events.
     on: () => undefined,
     close: driver.close,
   };

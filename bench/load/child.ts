@@ -29,7 +29,7 @@ export async function responseOf<T>(child: ChildProcess): Promise<T> {
   const ended = once(child, 'exit', { signal }).then(([status]) => {
     throw new Error(`the load ended with ${status}`);
   });
-  ended.catch(() => undefined); // nobody waits for it after the answer
+  ended.catch(() => undefined); // nobody waits for it after the response
   try {
     const [response] = (await Promise.race([once(child, 'message', { signal }), ended])) as [T];
     return response;

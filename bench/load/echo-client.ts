@@ -33,7 +33,8 @@ export async function openEcho([seed = '']: readonly string[]): Promise<Driver> 
 }
 
 /**
- * Sends a frame that contains its own length and the wanted length of the answer. Resolves when the answer is complete.
+ * Sends a frame that contains its own length and the wanted length of the response. Resolves when the response is
+ * complete.
  */
 function exchanger(socket: Socket): (sentBytes: number, wantedBytes: number) => Promise<void> {
   let missingBytes = 0;

@@ -1,5 +1,5 @@
 /**
- * A server that only answers. Each frame begins with its own length and the wanted length of the answer. Runs in its
+ * A server that only responds. Each frame begins with its own length and the wanted length of the response. Runs in its
  * own process, `node echo.js PORT`, and shows the lowest latency that any client could reach.
  */
 import { createServer } from 'node:net';

@@ -28,7 +28,7 @@ export interface LoadResult extends FillResult {
   /** Operations including the warm-up, for the server's CPU time per operation. */
   readonly operationsAll: number;
   readonly misses: number;
-  /** Requests that were answered BUSY. They count as no operation. */
+  /** Requests that got the response BUSY. They count as no operation. */
   readonly busy: number;
   readonly p50: number;
   readonly p90: number;
@@ -43,7 +43,7 @@ export interface ReplayResult {
   readonly misses: number;
   /** Number of sets that the server refused. */
   readonly refused: number;
-  /** The server's answer to the last refused set. */
+  /** The server's response to the last refused set. */
   readonly refusal: string;
   readonly seconds: number;
 }

@@ -1,6 +1,6 @@
 /**
  * An open loop through one client: a fixed number of requests a second, whether or not earlier ones have ended. Real
- * callers do not wait until a cluster has recovered either, so late answers count as late.
+ * callers do not wait until a cluster has recovered either, so late responses count as late.
  *
  * A ledger records the writes of every key. Some keys may be counters. Results are given by *phase*, the time from one
  * mark to the next. For each group of keys a phase also tells when the first and the last write was acknowledged, and
@@ -18,7 +18,7 @@ import { VALUE_BYTES } from './items.js';
 
 /** Requests are issued in batches, one every PORTION_MS. */
 const PORTION_MS = 2;
-/** Bounds the requests in flight. More of them would mean that answers are missing because of a bug. */
+/** Bounds the requests in flight. More of them would mean that responses are missing because of a bug. */
 const OPEN_MAX = 100_000;
 const FILL_AT_ONCE = 128;
 const FILL_ATTEMPTS_MAX = 5;
@@ -67,7 +67,7 @@ export interface Phase {
   readonly misses: number;
   readonly failedReads: number;
   readonly failedWrites: number;
-  /** Reads that replicas answered, because the leader did not. */
+  /** Reads that replicas served, because the leader did not. */
   readonly degraded: number;
   /** Reads whose value the ledger rules out: none, an older one than was acknowledged, or one that nobody wrote. */
   readonly staleReads: number;

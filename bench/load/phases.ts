@@ -57,7 +57,7 @@ const TOLD_EVENTS: ReadonlySet<string> = new Set([
   'catch-up-failed',
 ]);
 
-/** Reports the epochs and take-overs that nodes have logged since `sinceMs`, each with the time since then. */
+/** Reports the epochs and failovers that nodes have logged since `sinceMs`, each with the time since then. */
 export function tellOfEpochs(context: Context, cluster: Cluster, sinceMs: number): void {
   for (const { name, log } of cluster.nodes) {
     const lines = log.filter(({ event, readAtMs }) => readAtMs >= sinceMs && TOLD_EVENTS.has(event ?? ''));

@@ -1,4 +1,4 @@
-/** A connection to a node's data port over TLS that sends any frame, valid or not, and waits for its answer. */
+/** A connection to a node's data port over TLS that sends any frame, valid or not, and waits for its response. */
 import { once } from 'node:events';
 import { connect, type TLSSocket } from 'node:tls';
 import {

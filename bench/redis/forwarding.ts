@@ -1,5 +1,5 @@
 /**
- * The same pipelined load at the leader of its keys, and at another node that forwards it. The entry has so little
+ * The same pipelined load at the leader of its keys, and at another node that forwards it. The forwarder has so little
  * weight that it leads almost no slot. On a machine with two cores both nodes share one.
  */
 

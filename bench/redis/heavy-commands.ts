@@ -1,7 +1,7 @@
 /**
  * The heaviest commands that the limits of docs/reference/limits.md allow, one of each kind, for nodes
- * with the default `--max-value` and 512 MiB. All keys with the tag {t} have one leader, so one entry runs them and the
- * others forward.
+ * with the default `--max-value` and 512 MiB. All keys with the tag {t} have one leader, so one forwarder runs them and
+ * the others forward.
  */
 import { connect } from 'node:net';
 import { HEAVY_SCRIPTS } from './heavy-scripts.js';

@@ -1,6 +1,6 @@
 /**
  * Writes or reads every key of a data set, several times as fast as the client: frames go in large batches straight to
- * each key's leader. A key whose answer is not the expected one is tried again with the client, which follows
+ * each key's leader. A key whose response is not the expected one is tried again with the client, which follows
  * redirects. A key that its leader reports as absent is missing at once.
  */
 import { connect } from 'node:net';
@@ -97,7 +97,7 @@ class Sweep {
     return end;
   }
 
-  /** Sends batches on a connection of its own, each when the one before it is answered. */
+  /** Sends batches on a connection of its own, each when the one before it has its response. */
   async #ask(address: string, batches: Iterator<{ readonly frames: Buffer; readonly count: number }>): Promise<void> {
     const { hostname: host, port } = new URL(`tcp://${address}`);
     const socket = connect({ host, port: Number(port), noDelay: true });
@@ -120,7 +120,7 @@ class Sweep {
     throw new Error(`${address} closed the connection with ${open} requests open`);
   }
 
-  /** Returns the position behind the answer. */
+  /** Returns the position behind the response. */
   #judge(bytes: Buffer, at: number): number {
     const end = at + 4 + bytes.readUInt32LE(at);
     const [status, id] = [bytes[at + 4], bytes.readUInt32LE(at + 8)];

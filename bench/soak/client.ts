@@ -25,7 +25,7 @@ export interface Totals {
   readonly failedWrites: number;
   /** Keys that were wrong at the end. */
   readonly wrongKeys: number;
-  /** Reads that replicas answered. */
+  /** Reads that replicas served. */
   readonly degraded: number;
   /** Calls of getOrSet that gave their loaded value without storing it. */
   readonly unstored: number;

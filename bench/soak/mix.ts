@@ -1,5 +1,5 @@
 /**
- * The calls of a soak, each checked against what was acknowledged before it began. A wrong answer throws an error with
+ * The calls of a soak, each checked against what was acknowledged before it began. A wrong result throws an error with
  * the code WRONG_VALUE, so it counts as a failed call. The state has a fixed size, however long the load runs.
  */
 

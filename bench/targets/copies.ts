@@ -39,7 +39,7 @@ export async function wholeAgain(
   while (performance.now() < untilMs) {
     const { members } = await client.topology();
     const areIn = nodes.every(({ name }) => members.find((member) => member.name === name)?.state === 'in');
-    // A node that has just started may not answer yet.
+    // A node that has just started may not respond yet.
     const stats = await statsOf(client, nodes).catch(() => []);
     const [copies, unready] = [
       sumOf(stats, 'slots') + sumOf(stats, 'copySlots'),

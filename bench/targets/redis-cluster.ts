@@ -287,8 +287,8 @@ export class RedisCluster {
   }
 
   /**
-   * For commands that answer with one string or number. Starting redis-cli for each would add to the time of a move.
-   * @throws Error if the server answers with one
+   * For commands that respond with one string or number. Starting redis-cli for each would add to the time of a move.
+   * @throws Error if the server responds with one
    */
   async #ask({ host, port }: Endpoint, ...words: Words): Promise<string> {
     const { tls } = this.#options;
@@ -313,7 +313,7 @@ type Words = readonly (string | number)[];
 
 const addressOf = ({ host, port }: Endpoint): string => `${host}:${port}`;
 
-/** The ranges of slots in an answer to CLUSTER NODES. */
+/** The ranges of slots in a response to CLUSTER NODES. */
 function rangesOf(nodes: string): SlotRange[] {
   return nodes.split('\n').flatMap((line) => {
     // A server may not know its own address yet.
@@ -340,7 +340,7 @@ async function fillOne({ host, port }: Endpoint, keys: readonly string[], value:
   socket.destroy();
 }
 
-/** Resolves when `count` SETs were answered. Throws if one was refused. */
+/** Resolves when `count` SETs have their responses. Throws if one was refused. */
 async function awaitResponses(socket: Socket, count: number): Promise<void> {
   for (let bytes = 0; bytes < count * OK_BYTES; ) {
     const [chunk] = (await once(socket, 'data')) as [Buffer];

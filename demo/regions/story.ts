@@ -1,4 +1,4 @@
-/** The steps that the example shows by itself. Every price and time in it is what the shops answered. */
+/** The steps that the example shows by itself. Every price and time in it comes from the shops' responses. */
 import { execFile } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';

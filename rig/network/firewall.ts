@@ -9,7 +9,7 @@ export type Block = Path & {
   readonly fromPort?: number | undefined;
   /** Only TCP packets to this port, so connections that the receiver opens still work. */
   readonly toPort?: number | undefined;
-  /** Answers TCP packets with a reset. By default packets vanish, as in a partition. */
+  /** Responds to TCP packets with a reset. By default packets vanish, as in a partition. */
   readonly isReset?: boolean;
 };
 

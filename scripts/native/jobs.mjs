@@ -14,7 +14,7 @@ const JOBS = Math.min(
 
 export class BuildError extends Error {}
 
-/** Work that waits for its turn, and how much is under way. */
+/** Work that waits for a permit, and how much is under way. */
 const permits = { waiting: [], running: 0 };
 
 /** Does the work once fewer than JOBS others are under way. */

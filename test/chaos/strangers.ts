@@ -9,7 +9,7 @@ import { helloExtras, Opcode, Role, requestFrame } from '../../src/protocol/inde
 
 /** A connection that still stands after this time was accepted: a full node closes new connections at once. */
 const REFUSED_MS = 200;
-/** Time until the node is busy sending answers, before the reader resets its connection. */
+/** Time until the node is busy sending responses, before the reader resets its connection. */
 const READ_MS = 5;
 /** How long a silent connection listens. It asked for nothing, so whatever it receives was meant for another client. */
 const SILENT_MS = 100;

@@ -171,7 +171,7 @@ function describeTwins(app: App, set: string, name: string): void {
     return stop;
   });
 
-  it.runIf(canRun)(`answers as with its own store, seed ${SEED}`, async () => {
+  it.runIf(canRun)(`responds as with its own store, seed ${SEED}`, async () => {
     const bodies = new Set<string>();
     for (const step of stepsOf(app, SEED)) {
       if (OWN_FAULTS[`${set} ${name}`]?.test(step.path)) continue;

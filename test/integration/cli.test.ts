@@ -299,7 +299,7 @@ describe('a command that cannot be carried out', () => {
     expect(misuses[1]?.stderr).toContain('(see: henge user add --help)');
   });
 
-  it('ends with one sentence and status 1 when no node answers', async () => {
+  it('ends with one sentence and status 1 when no node responds', async () => {
     const unreachable = commandFor('127.0.0.1:1');
     const { status, stdout, stderr } = await unreachable('get', 'key', '--deadline', '300ms');
     expect({ status, stdout }).toEqual({ status: 1, stdout: '' });
@@ -340,7 +340,7 @@ describe('a command that cannot be carried out', () => {
     expect(stderr).toMatch(/^henge: No node answered at nowhere\.invalid:7411: getaddrinfo \w+ nowhere\.invalid/);
   });
 
-  it('ends by its deadline when a server never answers', async () => {
+  it('ends by its deadline when a server never responds', async () => {
     await using silent = await silentServer();
     const { status, stderr } = await commandFor(silent.address)('status', '--deadline', '300ms');
     expect(status).toBe(1);
@@ -412,7 +412,7 @@ describe('help and completion', () => {
   });
 });
 
-/** A server that accepts connections and never answers. */
+/** A server that accepts connections and never responds. */
 async function silentServer(): Promise<AsyncDisposable & { readonly address: string }> {
   const server = createServer(() => undefined);
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

@@ -8,7 +8,7 @@ import { block } from '../support/busy-loop.js';
 import { TestCluster } from '../support/cluster.js';
 import { TestDaemon } from '../support/daemon.js';
 
-/** A connection whose hello is not answered for this long is given up. */
+/** A connection whose hello gets no response for this long is given up. */
 const GREETING_MS = 2_000;
 
 describe('three nodes', () => {
@@ -102,7 +102,7 @@ describe('three nodes', () => {
     expect(await client.get('late')).toBe('value');
   });
 
-  it('calls are answered although their process stood still beyond their deadlines', async () => {
+  it('calls are served although their process stood still beyond their deadlines', async () => {
     await client.set('patient', 1);
     const reads = Array.from({ length: 100 }, () => client.get('patient', { deadlineMs: 300 }));
     await new Promise(setImmediate);
@@ -121,11 +121,11 @@ describe('three nodes', () => {
     expect(new Set(await Promise.all(pages.map(render)))).toEqual(new Set(['a'.repeat(pageBytes)]));
   }
 
-  it('calls are answered although their process computes beyond their deadlines between the answers', () =>
+  it('calls are served although their process computes beyond their deadlines between responses', () =>
     computeBetweenResponses(400));
 
   // The nodes must send the rest as soon as the sockets have room, so they need a processor that is free.
-  it('the same holds for more answers than the sockets can take', { tags: ['slow'] }, () =>
+  it('the same holds for more responses than the sockets can take', { tags: ['slow'] }, () =>
     computeBetweenResponses(10_000),
   );
 

@@ -143,7 +143,7 @@ describe.skipIf(!isEtcdInstalled)('when etcd is paused for longer than a lease',
 
     await etcd.pause();
     await sleep(LEASE_MS);
-    // Answers from before the fence may only be read now.
+    // Responses from before the fence may only be read now.
     await load.fails(8);
     const before = load.acknowledgements;
     await load.fails(20);

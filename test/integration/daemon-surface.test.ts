@@ -54,7 +54,7 @@ describe('a node is not started', () => {
     expect({ status, stderr }).toMatchObject({ status: 2, stderr: expect.stringMatching(/mistyped\.yaml.*memroy/) });
   });
 
-  test('if it cannot read its secret, even while the registry does not answer', async () => {
+  test('if it cannot read its secret, even while the registry does not respond', async () => {
     const words = ['--registry=etcd:http://127.0.0.1:1', '--listen=127.0.0.1:0', '--http=127.0.0.1:0'];
     const { status, stderr } = await henge(['serve', ...words, `--secret-file=${folder.path}/none`]);
     expect({ status, stderr }).toMatchObject({
@@ -188,7 +188,7 @@ describe('over HTTP', () => {
     expect(status).toBe(413);
   });
 
-  test('probes are answered despite unfinished requests and values that inflate', async () => {
+  test('probes are served despite unfinished requests and values that inflate', async () => {
     const zeros = await Henge.connect({ seeds: daemon.address, compression: 'deflate' });
     await zeros.set('zeros', { text: '0'.repeat(24 * 2 ** 20) });
     await zeros.close();

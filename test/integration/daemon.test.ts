@@ -275,7 +275,7 @@ test('a node stops reading from a client that never reads, and serves others', {
   const greedy = await greeted(daemon.address);
   greedy.pause();
   const get = requestFrame({ opcode: Opcode.GET, id: 1, key: Buffer.from('large') });
-  // 20,000 reads of half a megabyte would be ten gigabytes of answers.
+  // 20,000 reads of half a megabyte would be ten gigabytes of responses.
   greedy.write(Buffer.concat(Array.from({ length: 20_000 }, () => get)));
   for (let round = 0; round < 20; round++) expect(await client.get('other')).toBeUndefined();
   // The node has only run as many reads as fill two kernel buffers and a few of its own.

@@ -314,7 +314,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     expect(complaints).toEqual([expect.stringContaining('409')]);
   });
 
-  it('shows that the node does not answer, and recovers', async () => {
+  it('shows that the node does not respond, and recovers', async () => {
     daemon.signal('SIGSTOP');
     await page.getByText('this node does not answer').waitFor();
     daemon.signal('SIGCONT');

@@ -28,7 +28,7 @@ beforeAll(async () => {
   return () => node[Symbol.asyncDispose]().then(() => folder[Symbol.dispose]());
 });
 
-test('every kind of call to a frozen node ends within its deadline and three slow turns', async () => {
+test('every kind of call to a frozen node ends within its deadline and three slow iterations', async () => {
   await using cache = await Henge.connect(options);
   await using patient = await Henge.connect({ ...options, ...LONG_TIMEOUT });
   await cache.publish('news', 1, LONG_TIMEOUT);
@@ -74,7 +74,7 @@ test('every kind of call to a frozen node ends within its deadline and three slo
   expect((await Promise.all(ended)).filter(([, iterations]) => iterations > 3)).toEqual([]);
 });
 
-test("an adapter's request is issued in the turn of its call, from which its deadline counts", async () => {
+test("an adapter's request is issued in the iteration of its call, from which its deadline counts", async () => {
   await using cache = await Henge.connect({ ...options, ...LONG_TIMEOUT });
   const sessions = new HengeSessionStore(cache);
   const limiter = new HengeRateLimitStore(cache, { name: 'api' });
@@ -112,7 +112,7 @@ test.for(['before', 'after'])('a block %s the requests are sent fails no call', 
   expect(lost).toEqual([]);
 });
 
-test('a healthy node answers although each turn is longer than the deadline', { tags: ['slow'] }, async () => {
+test('a healthy node responds although each iteration outlasts the deadline', { tags: ['slow'] }, async () => {
   await using cache = await Henge.connect(options);
   await cache.set('key', 1, LONG_TIMEOUT);
   using _loop = slowIterations(300);

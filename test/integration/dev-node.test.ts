@@ -137,7 +137,7 @@ describe('a small development node', () => {
     expect([last?.extras.readBigUInt64LE(), last?.value.length]).toEqual([1n, 0]);
   });
 
-  test.for(MALFORMED)('answers the malformed frame $name like a real node', async ({ hex, id, status, closes }) => {
+  test.for(MALFORMED)('responds to the malformed frame $name like a real node', async ({ hex, id, status, closes }) => {
     const { socket, responses } = send(HELLO, Buffer.from(hex, 'hex'));
     await until(() => responses().length === 2 && socket.closed === closes);
     expect(responses()[1]).toMatchObject({ id, status });

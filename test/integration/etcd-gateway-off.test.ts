@@ -1,4 +1,4 @@
-/** A `--registry` at which something answers that is not etcd's JSON gateway. */
+/** A `--registry` at which something responds that is not etcd's JSON gateway. */
 // @module-tag slow
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

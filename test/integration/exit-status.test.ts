@@ -1,4 +1,4 @@
-/** `henge status` and `henge doctor` do not exit with 0 while a kind of call keeps failing, or no node answers. */
+/** `henge status` and `henge doctor` do not exit with 0 while a kind of call keeps failing, or no node responds. */
 // @module-tag slow
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -30,7 +30,7 @@ async function expectProblem(home: string, node: TestDaemon, client: Henge, text
 }
 
 describe.concurrent('status and doctor exit with 1', { timeout: 120_000 }, () => {
-  test('if no node answers, unless doctor is to check only the machine', async () => {
+  test('if no node responds, unless doctor is to check only the machine', async () => {
     using home = scratch();
     await using node = await TestDaemon.start(home.path, '--workers=1');
     await node.freeze();

@@ -82,7 +82,7 @@ it("plan gives the share that each node's weight asks for", async () => {
   expect(JSON.parse(stdout).nodes).toMatchObject([{ target: 0.25 }, { target: 0 }, { target: 0.75 }]);
 });
 
-it('the answer to a command for a member repeats the command', async () => {
+it('the response to a command for a member repeats the command', async () => {
   expect(await post('members/b/keep')).toMatchObject([202, { member: 'b', wanted: 'in', state: 'idle' }]);
   expect(await post('members/b/weight?value=1')).toMatchObject([202, { member: 'b', weight: 1 }]);
 });

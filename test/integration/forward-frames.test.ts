@@ -145,7 +145,7 @@ test('a write is in doubt if its leader is killed, and forwarding resumes when t
 
   await leader.freeze();
   const responses = [named, byKey].flatMap((door) => [door.set(key, 'value', 'one', 0), door.ask(Opcode.GET, key)]);
-  // The entry answers this itself, after it has passed on the requests before it.
+  // The forwarder serves this itself, after it has passed on the requests before it.
   for (const door of [named, byKey]) await door.ask(Opcode.TOPOLOGY);
   leader.killAll();
 

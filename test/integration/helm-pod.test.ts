@@ -82,7 +82,7 @@ describe.skipIf(!hasKubernetes)('a pod of the Helm chart', () => {
     expect(() => render(`--set-json=quotas=${quotas}`)).toThrow(why);
   });
 
-  it('answers over IPv6 and IPv4', { timeout: 30_000 }, async ({ skip }) => {
+  it('responds over IPv6 and IPv4', { timeout: 30_000 }, async ({ skip }) => {
     skip(!hasIpv6, 'loopback has no IPv6 address');
     using folder = scratch();
     const { HENGE_LISTEN = '', HENGE_HTTP = '' } = podWith().variables;

@@ -65,7 +65,7 @@ test('If-Match replaces and deletes only the version that it names', async () =>
   expect((await ask('GET', 'key')).status).toBe(404);
 });
 
-test('a GET of the version that the caller has is answered with 304', async () => {
+test('a GET of the version that the caller has gets a 304', async () => {
   await ask('PUT', 'same', {}, 'value');
   const { etag } = await ask('GET', 'same');
   expect(await ask('GET', 'same', { 'if-none-match': `W/${etag}` })).toEqual({ status: 304, etag, text: '' });

@@ -76,7 +76,7 @@ test('a long pipeline waits in its socket, and holds up neither a probe nor a st
   expect(node.log.filter(({ level }) => level === 'error')).toEqual([]);
 });
 
-test('a request is answered although its sender has closed its side, or has sent another one behind it', async () => {
+test('a request is served although its sender has closed its side, or has sent another one behind it', async () => {
   using folder = scratch();
   const authority = new TestAuthority(folder.path);
   await using node = await TestDaemon.start(folder.path, ...authority.wordsFor(authority.issue('a')));

@@ -216,7 +216,7 @@ test('all processes share the limit on connections', async () => {
   for (const socket of sockets) socket.destroy();
 });
 
-test('a node that stops answers the requests in a further process, and ends it', async () => {
+test('a node that stops serves the requests in a further process, and ends it', async () => {
   using folder = scratch();
   await using node = await start(folder.path);
   await saturate(node, 2);

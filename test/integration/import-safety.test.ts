@@ -193,7 +193,7 @@ describe.skipIf(program === undefined)('henge import', { timeout: 120_000 }, () 
     expect(ended).toMatchObject({ status: 1, stderr: expect.stringContaining('has no database 99') });
   });
 
-  test("a sentinel's address is answered with that of its master", async () => {
+  test("a sentinel's address gets an error that names its master's address", async () => {
     const [port, path] = [await freePort(), stage.path('sentinel.conf')];
     writeFileSync(path, `bind 127.0.0.1\nport ${port}\nsentinel monitor main 127.0.0.1 ${stage.port} 1\n`);
     const sentinel = spawn(program?.server ?? '', [path, '--sentinel'], { stdio: 'ignore' });

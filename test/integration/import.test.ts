@@ -149,7 +149,7 @@ describe.skipIf(program === undefined)('henge import', { timeout: 120_000 }, () 
     expect(await differences([stage.redis], stage.henge)).toEqual([]);
   });
 
-  test('a write whose answer never reached the state file is known as that of the import', async () => {
+  test('a write whose response never reached the state file is known as that of the import', async () => {
     await stage.redis.set('a', 'old');
     const state = `--state=${stage.path('state')}`;
     await stage.run(state);

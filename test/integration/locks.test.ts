@@ -87,7 +87,7 @@ describe('on a single default node', () => {
     await lock.release();
     await Promise.all([...waits, holder.withLock('queue', () => order.push(100))]);
     expect(order).toEqual([...others.keys(), 100]);
-    // Besides its turn, each waiter sends ten requests a second.
+    // Besides taking the lock, each waiter sends ten requests a second.
     expect(issue.mock.calls.length / 100).toBeLessThan(20 + (performance.now() - beganAt) / 100);
   });
 
@@ -114,7 +114,7 @@ describe('on a single default node', () => {
     expect(await (await waiting).release()).toBe(true);
   });
 
-  test('an acquisition whose answer is lost is found out, or else released', async () => {
+  test('an acquisition whose response is lost is found out, or else released', async () => {
     const [client, other] = await pair();
     const { issue } = RequestRouter.prototype;
     let losses = 0;

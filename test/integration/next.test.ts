@@ -56,7 +56,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
 
   /**
    * Waits until the instances serve the same load, later than `after`, from the cache. One request is not enough: Next
-   * may store after it has answered, and a tag's first use may cost a load.
+   * may store after it has responded, and a tag's first use may cost a load.
    */
   const cached = (path: string, after = 0, instances = [a, b]): Promise<number> =>
     vi.waitFor(async () => {
@@ -67,7 +67,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
       return Number(loads[0]);
     }, POLL_TIMEOUT);
 
-  /** Route handlers answer before their invalidation is done, but the next read of that instance waits for it. */
+  /** Route handlers respond before their invalidation is done, but the next read of that instance waits for it. */
   const invalidate = async (instance: Instance, what: Parameters<Instance['invalidate']>[0]) => {
     await instance.invalidate(what);
     await instance.text('/isr/built');
@@ -283,7 +283,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     }
   });
 
-  it('answers and renews a stale page that a navigation asks for', async () => {
+  it('serves and renews a stale page that a navigation asks for', async () => {
     const { name, path } = fresh('/isr');
     const first = await cached(path);
     await Promise.all([a.idle(), invalidate(b, { tag: name, profile: 'max' })]);
@@ -401,7 +401,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     await cached(path, first, [instance]);
   });
 
-  it('answers while the cache hangs, and delivers its invalidations afterwards', async () => {
+  it('responds while the cache hangs, and delivers its invalidations afterwards', async () => {
     const { name, path } = fresh('/isr');
     const first = await cached(path);
     const signal = (what: NodeJS.Signals) => {
@@ -421,7 +421,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     await cluster.isInSync();
   });
 
-  it('answers and invalidates after a node was killed', async () => {
+  it('responds and invalidates after a node was killed', async () => {
     const entries = KINDS.map((kind) => fresh(kind));
     const loads = await Promise.all(entries.map(({ path }) => cached(path)));
     cluster.node('a').killAll();
@@ -430,7 +430,7 @@ describe('a Next.js app', { timeout: 300_000 }, () => {
     await Promise.all(entries.map(({ path }, index) => cached(path, loads[index])));
   });
 
-  it('answers when the cache is dead, and tells of invalidations that it takes with it', async () => {
+  it('responds when the cache is dead, and tells of invalidations that it takes with it', async () => {
     for (const node of 'abc') cluster.node(node).killAll();
     for (const kind of [...KINDS, '/classic']) {
       const { path } = fresh(kind);

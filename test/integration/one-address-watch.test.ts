@@ -83,7 +83,7 @@ test('events of all nodes reach the clients that watch their keys, and their nea
 });
 
 async function expectNarrowGap(connect: () => Promise<Henge>): Promise<void> {
-  // Each worker of the entry has its own watch, so some of these clients share one.
+  // Each worker of the forwarder has its own watch, so some of these clients share one.
   const clients = await Promise.all(Array.from({ length: 6 }, connect));
   try {
     const told = await Promise.all(clients.map((client, at) => follow(client, `${at}:`)));
@@ -105,7 +105,7 @@ test('a clear is a gap only for the clients that watch its keys', LONG, () =>
   expectNarrowGap(() => Henge.connect({ seeds: cluster.node('a').address, forward: 'always', ...LONG_TIMEOUT })),
 );
 
-test('the near cache stops serving while a target is frozen, although the entry answers', LONG, async () => {
+test('the near cache stops serving while a target is frozen, although the forwarder responds', LONG, async () => {
   await using client = behind();
   const told = await follow(client, 'key:');
   await expectEvents(client, told, 'kept');
@@ -124,7 +124,7 @@ test('the near cache stops serving while a target is frozen, although the entry 
   await expectEvents(client, told, 'thawed');
 });
 
-test('a watch goes on after a join, a graceful stop of an entry and a kill', LONG, async () => {
+test('a watch goes on after a join, a graceful stop of a forwarder and a kill', LONG, async () => {
   let forwarder = 'c';
   using balancer = await FaultProxy.open(() => [cluster.node(forwarder).address]);
   await using client = behind(balancer.address);
@@ -156,7 +156,7 @@ test('a watch goes on after a join, a graceful stop of an entry and a kill', LON
 const FORWARDING_RELEASES = RELEASES.filter(({ name }) => name === '3d0c1fd8');
 
 describeBuilds(FORWARDING_RELEASES, 'beside', (release) => {
-  test('an old target sends events through a new entry; an old entry or client has none', LONG, async () => {
+  test('an old target sends events through a new forwarder; an old forwarder or client has none', LONG, async () => {
     await using mixed = await MixedCluster.start(release, 'a', { hasUsers: false });
     await mixed.startNode(TODAY, 'b');
     await mixed.settles();
@@ -177,7 +177,7 @@ describeBuilds(FORWARDING_RELEASES, 'beside', (release) => {
 const RELAYING_RELEASES = RELEASES.filter(({ name }) => name === '07e65c78');
 
 describeBuilds(RELAYING_RELEASES, 'behind', (release) => {
-  test('an old entry turns the clear of a new target into a gap', LONG, async () => {
+  test('an old forwarder turns the clear of a new target into a gap', LONG, async () => {
     await using mixed = await MixedCluster.start(release, 'a', { hasUsers: false });
     await mixed.startNode(TODAY, 'b');
     await mixed.settles();

@@ -149,7 +149,7 @@ describe('with TLS and users', () => {
   });
 });
 
-test('graceful restarts of entries and targets fail no call and apply none twice', { timeout: 120_000 }, async () => {
+test('graceful restarts of forwarders and targets fail no call, apply none twice', { timeout: 120_000 }, async () => {
   await using cluster = await TestCluster.start('abc', '--rf=2');
   await cluster.isInSync();
   using balancer = await FaultProxy.open(() => cluster.seeds);

@@ -79,7 +79,7 @@ class Divided implements AsyncDisposable {
     return figures.every(({ joiningSlots }) => joiningSlots === 0);
   }
 
-  /** The answers of c to writes of its own slots. */
+  /** The responses of c to writes of its own slots. */
   async writtenFar(level: 'one' | 'quorum'): Promise<readonly string[]> {
     const responses = FAR_KEYS.map((key) => this.door.set(key, `by ${level}`, level, FAR_DEADLINE_MS));
     return [...new Set(await Promise.all(responses))].filter((response) => response !== 'MOVED').sort();

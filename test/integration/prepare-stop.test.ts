@@ -33,7 +33,7 @@ describe('henge prepare-stop', { timeout: 180_000 }, () => {
   }, 120_000);
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-  it('keeps the turn for one node until it is given back or its time is over', { tags: ['smoke'] }, async () => {
+  it('keeps the stop permit for one node until it is given back or its time is over', { tags: ['smoke'] }, async () => {
     const throughA = [`--seeds=${cluster.node('a').address}`, '--forward=always', '--deadline=5s'];
     expect((await prepare('a')).stdout).toBe('a may stop: the other nodes have all its items\n');
     expect(await verdict('b')).toMatchObject({ mayStop: false, code: 'turn', staying: ['c'] });

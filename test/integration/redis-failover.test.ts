@@ -1,4 +1,4 @@
-/** Reads while a leader is frozen or dead. Its lease outlasts the test, so only replicas can have answered them. */
+/** Reads while a leader is frozen or dead. Its lease outlasts the test, so only replicas can have served them. */
 // @module-tag slow
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
@@ -10,7 +10,7 @@ const KEYS = Array.from({ length: 40 }, (_, index) => `key:${index}`);
 const WORDS = ['--redis=127.0.0.1:0', '--redis-ack=quorum', '--lease-ttl=1m'];
 const POLL_TIMEOUT = { timeout: 60_000 };
 
-/** Node a is the entry, and of today's build. */
+/** Node a is the forwarder, and of today's build. */
 async function start(rf: number, { main }: Build): Promise<TestCluster> {
   const places = { a: { words: ['--workers=2'] }, b: { main }, c: { main }, d: { main } };
   const cluster = await TestCluster.startIn(places, 'abcd'.slice(0, rf + 1), `--rf=${rf}`, ...WORDS);

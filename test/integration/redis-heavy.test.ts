@@ -15,7 +15,7 @@ afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 // redis-scripts.test.ts has the others.
 test.each(HEAVY_COMMANDS.filter(({ needsLua }) => !needsLua))(
-  '$name is answered at the leader and through another node, and costs no worker and no failover',
+  '$name is served at the leader and through another node, and costs no worker and no failover',
   async (command) => {
     const stateOf = (name: string) => [cluster.node(name).workerPids, cluster.topologies(name).length];
     const before = NAMES.map(stateOf);

@@ -101,7 +101,7 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     await expect.poll(() => told, POLL_TIMEOUT).toHaveLength(3);
   });
 
-  test('counts its lease from the moment a keep-alive is sent, not from its answer', async () => {
+  test('counts its lease from the moment a keep-alive is sent, not from its response', async () => {
     await using etcd = await Etcd.start();
     using proxy = await proxyBefore(etcd);
     using registry = await open(`http://${proxy.address}`);
@@ -216,7 +216,7 @@ describe.skipIf(!isEtcdInstalled)('a registry in etcd', () => {
     await lease.close();
   });
 
-  test('finds out whether a change was applied if its answer was lost', async () => {
+  test('finds out whether a change was applied if its response was lost', async () => {
     await using etcd = await Etcd.start();
     using proxy = await proxyBefore(etcd);
     using registry = await open(`http://${proxy.address}`);

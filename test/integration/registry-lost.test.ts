@@ -36,7 +36,7 @@ class Reader {
 
   async #run(): Promise<void> {
     while (!this.#isStopped) {
-      // A call may fail while its node is down, but it must not return a wrong answer.
+      // A call may fail while its node is down, but it must not return a wrong result.
       const values = await Promise.allSettled(keys.map((key) => this.client.get(key)));
       values.forEach((read, index) => {
         if (read.status === 'fulfilled' && read.value !== index) this.missing.add(keys[index] ?? '');

@@ -79,7 +79,7 @@ describe.for(LATER_RELEASES)('a cluster of $name', { timeout: 240_000 }, (releas
     for (const subscription of subscriptions) expect(await take(subscription, sent.length)).toEqual(sent);
   });
 
-  test('serves old and new clients in their order on old and new nodes, also through either as an entry', async () => {
+  test('serves old and new clients in order on old and new nodes, also through either as a forwarder', async () => {
     await using cluster = await MixedCluster.start(release, 'ab');
     await cluster.restart(TODAY, 'b');
     const through = (name: string) => ({ seeds: cluster.node(name).address, forward: 'always' }) as const;

@@ -108,7 +108,7 @@ describe.skipIf(!mayPartition)('a network', () => {
     expect(String(execFileSync('env', [...one.far.launcher, process.execPath, '-e', script]))).toBe('ENETUNREACH\n');
   });
 
-  test('refuses chosen addresses beside local hosts, whose answers would leave the machine', async () => {
+  test('refuses chosen addresses beside local hosts, whose responses would leave the machine', async () => {
     const [attached, sealed] = [await open(), await open()];
     attached.addLocalHost();
     await sealed.addHost('10.0.0.1');

@@ -125,7 +125,7 @@ describe.each(FRAMEWORKS)('%s', (name, start) => {
       expect(row).toContain(version);
     });
 
-    it.each(SEEDS)('answers as with its MemoryStore (HENGE_SEED=%i)', async (seed) => {
+    it.each(SEEDS)('responds as with its MemoryStore (HENGE_SEED=%i)', async (seed) => {
       const random = seededRandom(seed);
       const pick = <T>(list: readonly T[]) => list[Math.floor(random() * list.length)] as T;
       const flags = { rolling: seed % 2 === 0, resave: random() < 0.3, saveUninitialized: random() < 0.5 };

@@ -50,7 +50,7 @@ async function renew(store: HengeSessionStore, id: string): Promise<void> {
 const hoursLeft = (session: Session | null): number =>
   (new Date(session?.cookie.expires ?? 0).getTime() - Date.now()) / HOUR_MS;
 
-it.for(LATER_RELEASES)('renews sessions beside a node of $name, directly and through each entry', async (release) => {
+it.for(LATER_RELEASES)('renews sessions beside a node of $name, directly and via each forwarder', async (release) => {
   await using cluster = await MixedCluster.start(release, 'a', { hasUsers: false });
   await cluster.startNode(TODAY, 'b');
   await cluster.settles();

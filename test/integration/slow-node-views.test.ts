@@ -6,7 +6,7 @@ import { bothWays, Network, obstacleToShaping } from '../../rig/network/index.js
 import { TestCluster } from '../support/cluster.js';
 import { jsonOf } from '../support/demotion.js';
 
-test('a node 400 ms away answers all views, which name it until it is well', { timeout: 240_000 }, async ({ skip }) => {
+test('a node 400 ms away serves all views, which name it until it is well', { timeout: 240_000 }, async ({ skip }) => {
   const obstacle = obstacleToShaping();
   skip(obstacle !== undefined, obstacle);
   await using network = await Network.open();

@@ -192,7 +192,7 @@ describe.each(CASES)('%s with %s', (kind, name) => {
     await eventually(() => expect(load).toHaveBeenCalled());
     await cache.invalidateTags(tags);
     const late = [{ tags }, { tags }].map((options) => cache.getOrSet('k', load, options));
-    // The late callers have joined the load when a later read is answered.
+    // The late callers have joined the load when a later read has its response.
     await cache.getEntry('k');
     end();
     expect(await Promise.all([early, ...late])).toEqual(['old', 'new', 'new']);
@@ -262,7 +262,7 @@ it('the fake ages tagged values, and lets every marker expire', async () => {
   expect(await cache.clear()).toBe(0);
 });
 
-it("ends a value in another client's near cache, which otherwise answers alone", async () => {
+it("ends a value in another client's near cache, which otherwise serves it alone", async () => {
   await using writer = await Henge.connect({ seeds: daemon.address, deadlineMs: 30_000 });
   await using reader = await Henge.connect({ seeds: daemon.address, deadlineMs: 30_000, near: true });
   await writer.set('near', 1, { tags });

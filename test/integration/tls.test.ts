@@ -60,7 +60,7 @@ test.for(IO)('values of all sizes are read as they were written, by %s', async (
   expect((await node.event('worker-ready')).io).toBe(io);
 });
 
-test.for(IO)('a client that stops reading for a while gets all answers later, by %s', async (io, context) => {
+test.for(IO)('a client that stops reading for a while gets all responses later, by %s', async (io, context) => {
   skipWithout(io, context);
   using folder = scratch();
   const authority = new TestAuthority(folder.path);

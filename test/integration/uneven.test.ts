@@ -51,7 +51,7 @@ async function settled(client: Henge, names: string): Promise<void> {
     const all = await Promise.all(present.map((name) => client.stats(name)));
     return all.reduce((sum, { slots, copySlots }) => sum + Number(slots) + Number(copySlots), 0) === RF * SLOTS;
   };
-  // A node that has just started may not answer yet.
+  // A node that has just started may not respond yet.
   while (!(await isSettled().catch(() => false))) await sleep(50);
 }
 

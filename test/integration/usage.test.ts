@@ -100,7 +100,7 @@ describe('a node with users', () => {
   });
 });
 
-test('a million different prefixes and binary keys give a bounded answer', { timeout: 300_000 }, async () => {
+test('a million different prefixes and binary keys give a bounded response', { timeout: 300_000 }, async () => {
   using folder = scratch();
   await using node = await TestDaemon.start(folder.path, '--memory=128mb');
   await using cache = await Henge.connect({ seeds: node.address, deadlineMs: 30_000 });
@@ -147,7 +147,7 @@ test('a Redis command counts as one read if it returns the value, and else as no
   expect((await readUsage(cache)).total).toMatchObject({ reads: 5, hits: 3, misses: { deleted: 1, absent: 1 } });
 });
 
-test('answers above the largest frame arrive, also through another node, which applies the rights', async () => {
+test('responses above the largest frame arrive, also through another node, which applies the rights', async () => {
   using folder = scratch();
   writeUsers(`${folder.path}/users`, {
     root: userWith('secret', { roles: ['read', 'write'], prefixes: [''] }),

@@ -115,7 +115,7 @@ describe.for(SIDES)('with $name', ({ connect }) => {
   });
 });
 
-// The fake answers without a turn of the event loop, so only the thread pool can make a call end later.
+// The fake responds without an iteration of the event loop, so only the thread pool can make a call end later.
 test.for(['deflate', 'brotli'] as const)('%s of a large value leaves the event loop', async (compression) => {
   await using cache = fakeHenge({ compression });
   const endsInThisIteration = async (call: Promise<unknown>): Promise<boolean> => {

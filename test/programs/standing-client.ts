@@ -1,6 +1,7 @@
 /**
  * A client in its own process, whose only thread blocks on request, as in a long computation, until a byte arrives on
- * standard input. In the same turn of the event loop in which it resumes, it reads and writes with its old topology.
+ * standard input. In the same iteration of the event loop in which it resumes, it reads and writes with its old
+ * topology.
  *
  *   node standing-client.js SEEDS KEYS         gets `stand`, sends `standing`, and at the end { failures, values }
  */

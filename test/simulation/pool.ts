@@ -1,5 +1,5 @@
 /**
- * Runs tasks in child processes, `jobs` at a time. If a process dies or does not answer in time, its task fails and a
+ * Runs tasks in child processes, `jobs` at a time. If a process dies or does not respond in time, its task fails and a
  * new process takes its place.
  */
 import { type ChildProcess, fork } from 'node:child_process';
@@ -51,7 +51,7 @@ export async function runAll(
   await Promise.all(Array.from({ length: jobs }, work));
 }
 
-/** The child's answer; undefined if the child ended without one. */
+/** The child's result; undefined if the child ended without one. */
 function ask(child: ChildProcess, task: Task): Promise<Verdict | undefined> {
   return new Promise((resolve) => {
     const beganMs = processorMsOf(child);

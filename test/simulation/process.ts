@@ -1,4 +1,4 @@
-/** A process of the simulator. It runs the tasks that main.ts sends it one by one, and answers each. */
+/** A process of the simulator. It runs the tasks that main.ts sends it one by one, and responds to each. */
 import './world/sleep.js';
 import { run, type Task } from './tasks.js';
 

@@ -80,7 +80,7 @@ class Clients {
     private readonly random: Random,
   ) {}
 
-  /** One writer at the first entry, and a reader at each. */
+  /** One writer at the first forwarder, and a reader at each. */
   start(forwarders: readonly SimNode[]): void {
     this.#repeat('writer', forwarders[0] as SimNode, ({ open }) =>
       open > 0 ? [] : this.#keys.map((key) => this.#append(key)),

@@ -18,11 +18,11 @@ import { World } from './world/world.js';
 const START_MS = 1_500;
 /** Time for replies that wait for no failover. */
 const STEP_MS = 100;
-/** The entry has noticed a silent node by then, and its lease has not ended. */
+/** The forwarder has noticed a silent node by then, and its lease has not ended. */
 const NOTICED_MS = 900;
 const END_MS = 10_000;
 const KEYS = 16;
-/** With three copies the victim has a quorum without the entry. */
+/** With three copies the victim has a quorum without the forwarder. */
 const CLUSTER = { rf: 3, nodes: 4, ttlMs: 3_000, graceMs: 30_000, onPartition: 'serve', redisAck: 'quorum' } as const;
 export const REDIS_WRITES_SEEDS = FAULTS.length;
 

@@ -15,7 +15,7 @@
  * - `tags`: the applications use tags, in the worlds of `--tags`.
  * - `locks`: applications compete for locks, in the worlds of `world`.
  * - `redis reads`: a node fails, and Redis clients read from its replicas (redis-failover.ts).
- * - `redis writes`: a node fails, and the entry repeats or drops their writes (redis-writes.ts).
+ * - `redis writes`: a node fails, and the forwarder repeats or drops their writes (redis-writes.ts).
  * - `scripts`: Redis clients use scripts and sorted sets, in the worlds of `--forwarding`.
  * - `found`: seeds that found bugs which no other test shows.
  */
@@ -76,17 +76,17 @@ const FOUND: readonly number[] = [
   91_771_846,
   // A replica that had not heard of a hand-over took the slot over without the new leader's writes.
   31_252_314,
-  // A take-over's timer fired early, and the next try waited for a tick.
+  // A failover's timer fired early, and the next try waited for a tick.
   31_252_915,
   // All members were away, and a clear succeeded without a mark.
   42_471_549,
-  // With four copies, quorums waited for a tick after the take-overs of a cancelled change.
+  // With four copies, quorums waited for a tick after the failovers of a cancelled change.
   42_472_655,
   // A degraded read asked a further copy after its deadline.
   1_880_168_877,
-  // A take-over judged a slot that was not being taken over any more.
+  // A failover judged a slot that was not failing over any more.
   605_174_782,
-  // Both nodes of a slot's new row lost their memories during a join, and no possible loss was reported.
+  // Both nodes of a slot's new replica set lost their memories during a join, and no possible loss was reported.
   27_565_438,
   // With versions an hour ahead of the clocks, a replica took a delete for an eviction.
   1_824_896_102,
@@ -122,7 +122,7 @@ const FOUND_RESTARTS: readonly number[] = [
   1_065, 1_195,
   // A node that had stopped gracefully was sent only younger items, although its full successor had forgotten some.
   1_493,
-  // A young copy had merged stale items in an earlier take-over.
+  // A young copy had merged stale items in an earlier failover.
   1_511,
 ];
 

@@ -3,11 +3,11 @@
 export const block = (ms: number): unknown => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 
 interface SlowIterations extends Disposable {
-  /** Number of turns that have ended after this time of `performance.now`. */
+  /** Number of event-loop iterations that have ended after this time of `performance.now`. */
   countSince(atMs: number): number;
 }
 
-/** Blocks every turn of the event loop, until it is disposed of. */
+/** Blocks every iteration of the event loop, until it is disposed of. */
 export function slowIterations(ms: number): SlowIterations {
   const ends: number[] = [];
   const work = (): void => {

@@ -1,6 +1,6 @@
 /**
  * Several reference servers that behave like the nodes of a replicated cluster. Each serves the slots that it leads,
- * refuses those that it does not have, and answers `nearest` and `degraded` reads from its copies. All servers share
+ * refuses those that it does not have, and serves `nearest` and `degraded` reads from its copies. All servers share
  * one map, so their copies are always equal, unless a test gives a server its own map. Tests change a server's
  * behaviour with `disturb`.
  */
@@ -58,7 +58,7 @@ export class ReferenceCluster {
     this.#disturbances.delete(name);
   }
 
-  /** Leaves all requests to the server unanswered, like SIGSTOP does. */
+  /** Leaves all requests to the server without a response, like SIGSTOP does. */
   freeze(name: string): void {
     this.disturb(name, () => 'ignore');
   }
@@ -78,7 +78,7 @@ export class ReferenceCluster {
     return this.#routes.copiesOf(slotOf(key)).map((member) => this.#routes.topology.members[member]?.name as string);
   }
 
-  /** Returns `count` keys whose rows begin with these nodes, the leader first. */
+  /** Returns `count` keys whose replica sets begin with these nodes, the leader first. */
   keysOf(copies: readonly string[], count: number): string[] {
     const keys: string[] = [];
     for (let i = 0; keys.length < count; i++) {
@@ -107,7 +107,7 @@ export class ReferenceCluster {
   }
 }
 
-/** The answer of a node that does not have the key's slot, as of this epoch. */
+/** The response of a node that does not have the key's slot, as of this epoch. */
 export function movedTo(epoch: number): Interception {
   const extras = Buffer.alloc(4);
   extras.writeUInt32LE(epoch);

@@ -1,6 +1,6 @@
 /**
  * A deliberately simple server that speaks the protocol and keeps its items in a Map. Client tests use it where a real
- * node cannot be made to misbehave. `intercept` sees every request first. It may change the answer, stay silent, or
+ * node cannot be made to misbehave. `intercept` sees every request first. It may change the response, stay silent, or
  * break the connection.
  */
 
@@ -23,14 +23,14 @@ import {
 } from '../../src/protocol/index.js';
 import { withTables } from './tables.js';
 
-/** The reaction to a request: serve it, ignore it, reset the connection, serve it later, or send another answer. */
+/** The reaction to a request: serve it, ignore it, reset the connection, serve it later, or send another response. */
 export type Interception = 'serve' | 'ignore' | 'reset' | Delay | Reply | (Reply & Delay) | Buffer;
 type Delay = { readonly delayMs: number };
 
 /** The first of ten reserved ports for this process's servers. */
 export const PORT = await freePorts(10);
 
-/** Requests that an entry answers itself. */
+/** Requests that a forwarder serves itself. */
 const NOT_FORWARDED: readonly number[] = [Opcode.TOPOLOGY, Opcode.SUBSCRIBE, Opcode.OPERATE, Opcode.WATCH];
 
 export class ReferenceServer {
@@ -107,7 +107,7 @@ export class ReferenceServer {
     for (const socket of this.#subscribers.keys()) socket.write(frame);
   }
 
-  /** Tells clients that unanswered requests did not run, and closes all connections. */
+  /** Tells clients that outstanding requests did not run, and closes all connections. */
   sayFarewell(): void {
     const value = Buffer.from(JSON.stringify(this.topology));
     const frame = responseFrame({ status: Status.OK, id: 0, hints: Hint.FAREWELL, value });

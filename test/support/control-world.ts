@@ -28,7 +28,7 @@ import { smallTopology } from './tables.js';
 
 export const TTL_MS = 3_000;
 export const GRACE_MS = 30_000;
-/** The mean time that a message to the registry or its answer takes. */
+/** The mean time that a message to the registry or its response takes. */
 const DELAY_MS = 10;
 const SYNC_MS_MAX = 1_000;
 /** How often a starting node looks for a topology and for its own record, which other nodes may restore. */
@@ -38,7 +38,7 @@ export interface WorldOptions {
   readonly nodes: number;
   readonly seed: number;
   readonly isFencing?: boolean;
-  /** One of fifty answers of the registry is lost after the request was carried out. */
+  /** One of fifty responses of the registry is lost after the request was carried out. */
   readonly losesResponses?: boolean;
 }
 

@@ -143,7 +143,7 @@ export class Copies {
     }
   }
 
-  /** Numbers of the nodes in the key's row, the leader first. */
+  /** Numbers of the nodes in the key's replica set, the leader first. */
   replicaSetOf(key: string): number[] {
     if (this.#installation?.epoch !== this.view.epoch) {
       this.#installation = installationOf(this.view);
@@ -157,7 +157,7 @@ export class Copies {
     return this.replicaSetOf(key)[0] as number;
   }
 
-  /** Sends a request to a node. The result returns the answer, or undefined until there is one. */
+  /** Sends a request to a node. The result returns the response, or undefined until there is one. */
   ask(number: number, frame: Buffer): () => Reply | undefined {
     const responses: Buffer[] = [];
     const worker = this.node(number).workers[0] as CopyWorker;
@@ -180,7 +180,7 @@ export class Copies {
     return this.ask(at, requestFrame({ opcode: Opcode.SET, id: 2, flags: level, ...parts }))()?.status;
   }
 
-  /** The value that a node returns for a key. With `level` 3 it answers from its own copy. */
+  /** The value that a node returns for a key. With `level` 3 it serves from its own copy. */
   get(key: string, { at = this.leaderOf(key), level = 0 } = {}): string | undefined {
     const reply = this.ask(at, requestFrame({ opcode: Opcode.GET, id: 2, flags: level, key: Buffer.from(key) }))();
     if (reply === undefined) return undefined;

@@ -89,7 +89,7 @@ export class CopyNode {
       .reduce((sum, { details }) => sum + Number(details[field]), 0);
   }
 
-  /** Ends one worker as planned, which frees its place in the memory. */
+  /** Ends one worker as planned, which frees its worker index. */
   stopWorker(index: number): void {
     this.workers.splice(index, 1)[0]?.kill();
     this.world.run();

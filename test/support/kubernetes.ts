@@ -109,7 +109,7 @@ export class TestKubernetes implements AsyncDisposable {
     process.once('exit', this.#kill);
   }
 
-  /** Resolves when the server answers. Each `resourceVersion` is above `revision`. */
+  /** Resolves when the server responds. Each `resourceVersion` is above `revision`. */
   static async start(revision?: bigint): Promise<TestKubernetes> {
     const etcd = await Etcd.start();
     if (revision !== undefined) await etcd.raiseRevision(revision);

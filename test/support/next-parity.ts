@@ -140,7 +140,7 @@ export function itAgreesWithNext(setup: () => { readonly app: App; readonly seed
     { title: 'one instance', seed: SEED, count: 1, isUp: true },
     { title: 'two instances', seed: SEED + 1, count: 2, isUp: true },
     { title: 'an outage', seed: SEED + 2, count: 1, isUp: false },
-  ])('answers and loads as with its own cache, given $title and seed $seed', async ({ seed, count, isUp }) => {
+  ])('responds and loads as with its own cache, given $title and seed $seed', async ({ seed, count, isUp }) => {
     const { app, seeds } = setup();
     const variables = { HENGE_SEEDS: isUp ? seeds : await freeAddress(), HENGE_NAMESPACE: `parity${seed}` };
     await using reference = new Side();

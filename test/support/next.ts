@@ -161,7 +161,7 @@ export class Instance implements AsyncDisposable {
 export const largeText = (): string =>
   createHash('shake256', { outputLength: 2_250_000 }).update('page').digest('base64url');
 
-/** Answers /NAME with `load-N`, where N counts the requests for that name. */
+/** Responds to /NAME with `load-N`, where N counts the requests for that name. */
 export class Origin implements AsyncDisposable {
   url = '';
   /** While true, every request fails. */

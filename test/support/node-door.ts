@@ -45,7 +45,7 @@ export class NodeDoor implements Disposable {
     this.#socket.destroy();
   }
 
-  /** Sets a key at an acknowledgement level, and returns the name of the answer's status. */
+  /** Sets a key at an acknowledgement level, and returns the name of the response's status. */
   async set(key: string, value: string, level: 'one' | 'quorum', deadlineMs: number): Promise<string> {
     const { status } = await this.request({
       opcode: Opcode.SET,
@@ -58,14 +58,16 @@ export class NodeDoor implements Disposable {
     return nameOf(status);
   }
 
-  /** The node's own copy with its version, if that copy is in sync; otherwise the name of the answer's status. */
+  /** The node's own copy with its version, if that copy is in sync; otherwise the name of the response's status. */
   async copyOf(key: string): Promise<string> {
     const flags = NEAREST | RequestFlag.WANT_META;
     const { status, extras, value } = await this.request({ opcode: Opcode.GET, flags, key: Buffer.from(key) });
     return status === Status.OK ? `${extras.toString('hex')} ${value.toString('hex')}` : nameOf(status);
   }
 
-  /** Sends a request with a key and a value in UTF-8. Returns the name of the answer's status, and its text if any. */
+  /**
+   * Sends a request with a key and a value in UTF-8. Returns the name of the response's status, and its text if any.
+   */
   async ask(opcode: number, key = '', value = ''): Promise<string> {
     const response = await this.request({ opcode, key: Buffer.from(key), value: Buffer.from(value) });
     return `${nameOf(response.status)} ${response.value}`.trim();
@@ -91,7 +93,7 @@ export class NodeDoor implements Disposable {
     for (;;) {
       const length = frameBytes(this.#received, 0);
       if (length === undefined || this.#received.length < length) return;
-      // Copies the frame, because the parts of the answer point into it.
+      // Copies the frame, because the parts of the response point into it.
       const response = readResponse(Buffer.from(this.#received.subarray(0, length)), 0);
       this.#received = this.#received.subarray(length);
       this.#waiting.get(response.id)?.(response);
@@ -100,7 +102,7 @@ export class NodeDoor implements Disposable {
   }
 }
 
-/** The keys that do not have `copies` equal copies in sync on these nodes, each with the nodes' answers. */
+/** The keys that do not have `copies` equal copies in sync on these nodes, each with the nodes' responses. */
 export async function unequalCopies(
   addresses: readonly string[],
   keys: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * Counts the round trips of a call, on a machine of any speed. A proxy holds the responses until the node has answered
- * every request and the client has gone quiet. Each release that the call waits for is one round trip.
+ * Counts the round trips of a call, on a machine of any speed. A proxy holds the responses until the node has responded
+ * to every request and the client has gone quiet. Each release that the call waits for is one round trip.
  *
  * The client must run in this process, and reach the node only through the proxy: connect it with `options`.
  */
@@ -17,7 +17,10 @@ export interface Counted<T> {
   readonly receivedBytes: number;
 }
 
-/** A client that has been idle reads its sockets for two turns before it writes, and the proxy needs one more. */
+/**
+ * A client that has been idle reads its sockets for two event-loop iterations before it writes, and the proxy needs one
+ * more.
+ */
 const QUIET_ITERATIONS = 6;
 const TIMEOUT_MS = 30_000;
 

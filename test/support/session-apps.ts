@@ -47,7 +47,7 @@ const SECRET = 'a secret of at least thirty-two characters';
 const call = ({ session }: Request, method: Method) =>
   new Promise<void>((resolve, reject) => session[method]((error) => (error ? reject(error) : resolve())));
 
-/** Answers `/ACTION` or `/ACTION/WORD`. Most actions answer with the user's name. */
+/** Responds to `/ACTION` or `/ACTION/WORD`. Most actions respond with the user's name. */
 async function respond(request: Request, { pause }: AppOptions): Promise<string> {
   const [, action, word] = request.url.split('/');
   switch (action) {

@@ -61,7 +61,7 @@ export interface Bounds {
 
 type Event = 'goes away' | 'returns' | 'returns empty' | 'is restored';
 
-/** More changes in one epoch add no new kind of row. */
+/** More changes in one epoch add no new kind of replica set. */
 const EVENTS_MAX = 2;
 
 const bitOf = (number: number): number => 1 << number;

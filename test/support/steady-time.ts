@@ -1,7 +1,7 @@
 /**
  * Fake time for tests of code with timers and real sockets. It advances in small steps, as fast as real time, and stops
  * while this process is not running. Sockets are read between any two steps. So on a busy machine no deadline ends too
- * early, and no node that has answered looks silent.
+ * early, and no node that has responded looks silent.
  */
 import { afterEach, beforeEach, vi } from 'vitest';
 import { takeTimeFrom } from '../../src/client/base/timers.js';

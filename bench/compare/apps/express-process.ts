@@ -23,7 +23,10 @@ const stores = await openStores(backend);
 const random = seededRandom(1);
 let misses = 0;
 
-/** A miss is a key that no side has used, with known tags. The database answers in the next turn of the event loop. */
+/**
+ * A miss is a key that no side has used, with known tags. The database responds in the next iteration of the event
+ * loop.
+ */
 function read(kind: string, id: number, tags?: readonly string[]): Promise<Product> {
   const key = random() < missShare ? `${kind}:${id}:${port}:${misses++}` : `${kind}:${id}`;
   return stores.getOrSet(key, () => nextIteration(productOf(id)), tags);

@@ -20,7 +20,7 @@ import type { Span } from './history.js';
  * - `division`: nodes cannot reach each other, but clients reach them all: leaders may lack a majority.
  * - `isolation`: a division with one node on its own. It steps aside, and loses its writes at `one` since the cut.
  * - `congestion`: a node cannot keep up with its calls, which may miss their deadlines. That alone loses nothing.
- * - `silence`: a node does not answer.
+ * - `silence`: a node does not respond.
  * - `death`: a node died, and its memory is lost.
  * - `outage`: two nodes are out at once, and so a quorum of some slots. Meanwhile calls may fail, and reads below
  *   `quorum` may be old. It excuses no wrong result at `quorum`, and no read afterwards.
@@ -105,7 +105,7 @@ export class Costs {
     return this.#losses.some(([fromMs, untilMs]) => endedMs >= fromMs && endedMs <= untilMs);
   }
 
-  /** Whether a replica that answers for its leader may lack a write that was acknowledged at `one`. */
+  /** Whether a replica that serves reads for its leader may lack a write that was acknowledged at `one`. */
   mayLag(write: Span, read: Span): boolean {
     return read.beganMs - write.endedMs < NOTICE_MS || this.isNodeHarmed(read);
   }
@@ -126,7 +126,7 @@ export class Costs {
     return read.beganMs - write.endedMs <= NEAREST_LAG_MS_MAX + 2 * this.circumstances.skewMs;
   }
 
-  /** Whether a node that was cut off or paused may have answered the read. */
+  /** Whether a node that was cut off or paused may have served the read. */
   mayBeIsolated(read: Span): boolean {
     return (['division', 'isolation', 'silence'] as const).some((harm) => this.has(harm, read));
   }

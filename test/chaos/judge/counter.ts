@@ -1,12 +1,12 @@
 /**
- * Judges a key that many callers increment by one, at `quorum`. Each answer counts at least the increments acknowledged
+ * Judges a key that many callers increment by one, at `quorum`. Each result counts at least the increments acknowledged
  * before the call began, and at most those begun before it ended. No two callers get the same count.
  */
 import type { Costs } from './costs.js';
 import { type Attempt, type Finding, type Span, storyAround } from './history.js';
 
 export interface Increment extends Attempt {
-  /** The count in the answer; undefined if the increment was not acknowledged. */
+  /** The count in the result; undefined if the increment was not acknowledged. */
   readonly count: number | undefined;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Judges a lock: a key set with `ifAbsent` and a time to live, at `quorum`. A caller holds the lock from the answer
+ * Judges a lock: a key set with `ifAbsent` and a time to live, at `quorum`. A caller holds the lock from the response
  * until it begins to release it, or until the time to live has passed since the request. Two callers must never hold it
  * at the same time. The same holds for `withLock`, whose tokens must also grow.
  */
@@ -8,7 +8,7 @@ import { type Finding, type Span, spanText, TICK_MS } from './history.js';
 
 export interface Hold {
   readonly holder: string;
-  /** When the caller asked for the lock, and when it got the answer. */
+  /** When the caller asked for the lock, and when it got the response. */
   readonly askedMs: number;
   readonly fromMs: number;
   readonly ttlMs: number;

@@ -19,7 +19,7 @@ export interface RegisterRead extends Span {
   readonly found: number | string | undefined;
   /** `primary`, `nearest` or `quorum`. */
   readonly level: string;
-  /** Replicas answered because the leader could not: writes acknowledged at `one` may be missing. */
+  /** Replicas served the read because the leader could not: writes acknowledged at `one` may be missing. */
   readonly isDegraded: boolean;
   /** The read was made after the cluster was whole and all writes had ended: an old value now means a lost write. */
   readonly isFinal: boolean;

@@ -1,6 +1,6 @@
 /**
  * An open load: calls begin at their scheduled time, whether or not earlier ones have ended, like those of an
- * application's users. It records every answer and judges them all at the end.
+ * application's users. It records every result and judges them all at the end.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -92,7 +92,7 @@ export class Load {
     return load;
   }
 
-  /** Ends the load, reads every key one last time, and judges all answers. */
+  /** Ends the load, reads every key one last time, and judges all results. */
   async finish(circumstances: Circumstances, checkups: readonly Checkup[]): Promise<LoadReport> {
     this.#isStopped = true;
     await this.#running;

@@ -1,4 +1,4 @@
-/** A part of the load: keys of one kind, the calls on them, and the judgement of their answers. */
+/** A part of the load: keys of one kind, the calls on them, and the judgement of their results. */
 import type { Costs } from '../judge/costs.js';
 import type { Finding } from '../judge/history.js';
 

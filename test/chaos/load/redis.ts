@@ -1,6 +1,6 @@
 /**
  * An open load from ioredis with its default options, through one node's Redis port. After a lost connection ioredis
- * sends again whatever was not answered, so a node that applies a write and does not answer it causes a wrong count.
+ * sends again whatever got no response, so a node that applies a write and does not respond to it causes a wrong count.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';

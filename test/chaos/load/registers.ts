@@ -119,7 +119,7 @@ export class Registers implements Part {
     const found = result.value?.found;
     if (found !== undefined) this.#hits++;
     const { beganMs, endedMs, value } = result;
-    // The answer for a missing key does not say whether a replica gave it.
+    // The result for a missing key does not say whether a replica gave it.
     const isDegraded = value?.isDegraded ?? (read === 'primary' && !isFinal);
     register.reads.push({ beganMs, endedMs, found, level: read, isDegraded, isFinal });
   }

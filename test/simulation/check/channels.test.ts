@@ -55,7 +55,7 @@ it("finds a publisher's messages out of order, even across a gap, unless the lat
   expect(withFaults([publish(1, { outcome: 'unknown' }), publish(2)], [message(2), message(1)])).toBe('');
 });
 
-it('orders the messages of two publishers only in calm runs, and only if one was answered first', () => {
+it('orders the messages of two publishers only in calm runs, and only if one was acknowledged first', () => {
   const swapped = [message(2), message(1)];
   expect(whenCalm([publish(1), publish(2, { publisher: 'q' })], swapped)).toMatch('before the answered');
   expect(whenCalm([publish(1, { endedMs: 250 }), publish(2, { publisher: 'q' })], swapped)).toBe('');

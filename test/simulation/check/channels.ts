@@ -3,7 +3,7 @@
  *
  * With any faults, a message arrives at most once, and in its publisher's order on its channel. If it was published
  * after a subscription was confirmed and does not arrive, a gap or a disconnect follows the loss. With planned changes
- * only, no publish fails, nothing is lost, counts are right, and an answered message is ahead of all later ones.
+ * only, no publish fails, nothing is lost, counts are right, and an acknowledged message is ahead of all later ones.
  *
  * A publish of unknown outcome may arrive at any later time or never, so it has no place in the order.
  */
@@ -27,13 +27,13 @@ export interface Publish extends Destination {
   /** Counts all publishes of the run, in the order in which they were made. */
   readonly order: number;
   readonly outcome: 'ok' | 'failed' | 'unknown';
-  /** A gracefully stopping entry closed the connection before it read the command. */
+  /** A gracefully stopping forwarder closed the connection before it read the command. */
   readonly isUnread: boolean;
   readonly beganMs: number;
   readonly endedMs: number;
 }
 
-/** A number of subscriptions: the answer to a publish, or to PUBSUB NUMSUB. */
+/** A number of subscriptions: the response to a publish, or to PUBSUB NUMSUB. */
 export interface Count extends Destination {
   readonly count: number;
   /** False for NUMSUB, which leaves out prefixes and patterns. */
@@ -57,7 +57,7 @@ export interface Subscription {
   readonly mayMove: boolean;
   readonly askedMs: number;
   confirmedMs: number;
-  /** The subscriber decided to leave. It still reads the messages that were answered before. */
+  /** The subscriber decided to leave. It still reads the messages that were acknowledged before. */
   leftMs: number;
   /** The subscriber has unsubscribed, or was disconnected. */
   endedMs: number;

@@ -1,7 +1,7 @@
 /**
  * An acknowledged write must be on as many copies as its level promises. During a change of members these are copies of
- * the old row, or of the new row once the slot was handed over or settled (docs/internals/replication.md, rule 32). The
- * check reads the nodes' memories at the moment of the acknowledgement.
+ * the old replica set, or of the new replica set once the slot was handed over or settled
+ * (docs/internals/replication.md, rule 32). The check reads the nodes' memories at the moment of the acknowledgement.
  */
 
 import { REPLICAS_MAX, ReplicaMark } from '../../../src/ring/index.js';
@@ -27,13 +27,13 @@ export interface Acknowledged {
 
 export function checkCopies(world: World, write: Acknowledged): Complaint[] {
   const { layout } = world;
-  // The write belongs to another epoch, whose row is not known here.
+  // The write belongs to another epoch, whose replica set is not known here.
   if (epochOf(write) !== layout.epoch) return [];
   const { rf, nextRf } = layout.view;
   const needed = write.level === 'all' ? Math.min(rf, nextRf ?? rf) : layout.quorum;
   const holders = new Set(world.nodes.filter((node) => node.isUp && holds(node.walk, write)).map(numberOf));
   const count = (replicaSet: readonly number[]): number => replicaSet.filter((number) => holders.has(number)).length;
-  // While the factor changes, released clients know only the old row (rule 35).
+  // While the factor changes, released clients know only the old replica set (rule 35).
   const coming = nextRf === undefined ? nextReplicaSet(world, write.slot) : [];
   const most = Math.max(count(layout.votersIn(write.slot)), count(coming));
   if (most >= needed) return [];
@@ -45,7 +45,7 @@ export function checkCopies(world: World, write: Acknowledged): Complaint[] {
 /**
  * A new leader of a slot must have every write that a quorum acknowledged, or know that it may not. The check
  * reads its memory, because the run may never read the missing key again. A node that was paused may take a
- * hand-over of an epoch that is over. It cannot have later epochs' writes, and check/history.ts judges what it answers.
+ * hand-over of an epoch that is over. It cannot have later epochs' writes, and check/history.ts judges its responses.
  */
 export function checkLeader(world: World, name: string, writes: readonly Acknowledged[]): Complaint[] {
   const leader = world.nodes.find((node) => node.name === name);
@@ -57,7 +57,9 @@ export function checkLeader(world: World, name: string, writes: readonly Acknowl
     });
 }
 
-/** When the replication factor has changed, every earlier write at a level must be on a quorum of the new row. */
+/**
+ * When the replication factor has changed, every earlier write at a level must be on a quorum of the new replica set.
+ */
 export function checkFactor(world: World, writes: readonly Acknowledged[]): Complaint[] {
   const { layout, nodes } = world;
   return writes.flatMap((write) => {

@@ -1,6 +1,6 @@
 /**
  * Without faults a change ends only when every slot is with its next leader (docs/internals/replication.md, rule 32).
- * A take-over would mend an early end, so callers notice it only if a node dies at that very moment.
+ * A failover would mend an early end, so callers notice it only if a node dies at that very moment.
  */
 import type { Layout } from '../../../src/cluster/worker/layout.js';
 import { SlotState } from '../../../src/store/index.js';

@@ -40,7 +40,7 @@ export interface Read extends Call {
   readonly kind: 'get';
   readonly level: ReadLevel;
   readonly outcome: 'ok' | 'failed';
-  /** Replicas answered, and the client said so. */
+  /** Replicas served the read, and the client said so. */
   readonly isDegraded?: true;
   /** Undefined for a miss. */
   readonly value?: string;

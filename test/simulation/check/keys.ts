@@ -37,7 +37,7 @@ function checkAtLeader(key: string, list: readonly Operation[], facts: Facts): C
   return facts.excuses.allow('writeAtOne', left.length === 0) ? [] : left;
 }
 
-/** A client gives up a leader that is out of its reach or misses its deadlines. A miss does not say who answered. */
+/** A client gives up a leader that is out of its reach or misses its deadlines. A miss does not say who responded. */
 function isDegraded(read: Operation, facts: Facts): boolean {
   if (read.kind !== 'get' || (read.isDegraded !== true && read.value !== undefined)) return false;
   const { lacksLeader, lacksForwarder, hasSlowCopy } = facts.conditionOf(read.key, read);

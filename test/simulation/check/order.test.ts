@@ -63,7 +63,7 @@ test('a hedged read may lack an acknowledged write, but must not overtake one', 
   expect(complaintsOf({ ...set('a'), endedMs: 15 }, hedged)).toHaveLength(1);
 });
 
-test('a bulk call counts the keys that exist at its turn', () => {
+test('a bulk call counts the keys that exist when it runs', () => {
   expect(complaintsOf(set('a'), { ...call({ kind: 'delete' }), results: 1 })).toEqual([]);
   expect(complaintsOf(set('a'), { ...call({ kind: 'delete' }), results: 0 })).toHaveLength(1);
 });

@@ -45,7 +45,7 @@ export function checkTokens(commands: readonly TokenCommand[], facts: Facts): Co
   return [...new Set(complaints)];
 }
 
-/** An entry notices a silent leader within 0.7 s. A failover takes seconds. */
+/** A forwarder notices a silent leader within 0.7 s. A failover takes seconds. */
 const READ_MS_MAX = 1_000;
 
 /** For connections that only read, while one node has failed. */

@@ -41,7 +41,7 @@ export interface Hit {
   readonly filledMs: number;
   readonly beganMs: number;
   readonly mayBeStale: boolean;
-  /** The read is not at `quorum`, and a node that was cut off still answered for the key or its markers. */
+  /** The read is not at `quorum`, and a node that was cut off still served the key or its markers. */
   readonly isInDoubt: boolean;
   /** The read is not at `quorum`, and a quorum of the copies of the key was absent. */
   readonly isQuorumAbsent: boolean;

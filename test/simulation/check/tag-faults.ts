@@ -2,8 +2,8 @@
  * The limits of the promise of tags, as docs/client/get-or-set.md#tags states them. An invalidated value may return in
  * three cases only:
  *
- * - **A node that is cut off answers.** The read is not at `quorum`. When it began, a node had missed the epoch that
- *   took the tag's markers from it. This is the same under `serve` and `fence`, since a fenced node answers reads.
+ * - **A node that is cut off responds.** The read is not at `quorum`. When it began, a node had missed the epoch that
+ *   took the tag's markers from it. This is the same under `serve` and `fence`, since a fenced node serves reads.
  * - **Too many copies are lost.** The world has destroyed a quorum of the copies of the tag's marker, of its group's
  *   marker, or of the clock since the invalidation. Copies that are only away may cost a miss, and no more.
  * - **The invalidation is unconfirmed.** Too few copies were there for a quorum, and the client has emitted the event.
@@ -16,7 +16,7 @@ import { describeRevival, type Hit, type Invalidation, revivalsOf } from './tags
 export interface TagHit extends Hit {
   readonly level: ReadLevel;
   readonly endedMs: number;
-  /** Tags for which a node that was cut off still answered when the read began. Empty for a read at `quorum`. */
+  /** Tags that a node that was cut off still served when the read began. Empty for a read at `quorum`. */
   readonly inDoubt: readonly string[];
 }
 

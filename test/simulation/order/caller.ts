@@ -201,7 +201,7 @@ export class Caller {
         if (ending.outcome === 'unknown') key.doubts++;
       }
     };
-    // A call of several steps, or one that waits for its turn, may outlast its deadline.
+    // A call of several steps, or one that waits for earlier calls, may outlast its deadline.
     const ended = this.#client.call((henge) => run(henge.namespace(this.name)), Number.POSITIVE_INFINITY);
     this.#open.add(ended);
     return ended.then(() => this.#open.delete(ended));

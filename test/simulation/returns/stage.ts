@@ -185,7 +185,7 @@ export class Stage {
     };
     await this.waitUntil(() => (world.nodes.every(isKnown) ? undefined : 'no epoch shows who is absent'));
     const isServing = (): boolean => present.every((node) => isKnown(node) && !node.isFailingOver());
-    // With `fence` a take-over may wait for the absent nodes.
+    // With `fence` a failover may wait for the absent nodes.
     await this.wait(world.options.onPartition === 'fence' ? 1_500 : LIVENESS_MS, isServing);
     await this.wait(REPLICATION_MS);
   }

@@ -76,7 +76,7 @@ async function play(world: World, plot: Plot): Promise<Pick<RunResult, 'problems
     ...judgeHealth(world, plot, story),
     ...checkLag([...flood.history, ...flood.samples], world.facts),
     ...judge(history, world),
-    // Beside a late node a graceful stop counts as a fault: the take-over and a call need five round trips.
+    // Beside a late node a graceful stop counts as a fault: the failover and a call need five round trips.
     ...(plot.fault === 'restart' && plot.impairment === 'demoted by hand' ? checkStops(history) : []),
   ];
   return { problems, operations: history.length };

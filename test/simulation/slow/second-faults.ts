@@ -70,7 +70,7 @@ export const BLOWS: Readonly<Record<SecondFault, Blow>> = {
     await stage.wait(100);
   },
   async 'control crash'(stage, node, suspects) {
-    // Its workers answer probes, but with `fence` they take no writes.
+    // Its workers respond to probes, but with `fence` they take no writes.
     if (stage.world.options.onPartition === 'fence') suspects.add(node.name);
     node.killControl();
     await stage.wait(...OUTAGE_MS);

@@ -207,7 +207,7 @@ export class Story {
 
   #isOtherReturning(): boolean {
     const { stage } = this;
-    // A node begins its take-over when it hears of the epoch that ends its return.
+    // A node begins its failover when it hears of the epoch that ends its return.
     const isReturning = (node: SimNode): boolean =>
       stage.memberOf(node)?.state === 'returning' || node.seesItselfReturning() || node.isFailingOver();
     return stage.world.nodes.some((node) => node !== this.#victim && isReturning(node));

@@ -75,7 +75,7 @@ export class Application {
     this.#catchUp();
   }
 
-  /** Runs one waiting callback a turn. Whatever arrives meanwhile waits behind the others. */
+  /** Runs one waiting callback per event-loop iteration. Whatever arrives meanwhile waits behind the others. */
   #catchUp(): void {
     const next = this.#stillSinceMs === undefined ? (this.#due.shift() ?? this.#arrived.shift()) : undefined;
     this.#isBehind = next !== undefined;

@@ -11,7 +11,7 @@ export const STORED_BYTES_MAX = 1_024;
 const LEVELS = { one: 0, quorum: 1, all: 2 } as const;
 const NOTHING = Buffer.alloc(0);
 
-/** What the answers to clients need to know of a daemon. */
+/** The facts about a daemon that responses to clients need. */
 export const bootOf = ({ identity, world }: Machine, topology: TopologyView): WorkerBoot =>
   ({
     self: identity,

@@ -33,7 +33,7 @@ export interface Stage {
 
 /** Shorter and longer than a node may hold a publish. */
 const DEADLINES_MS = [1_000, 4_000];
-/** Time for the messages that were answered to reach a subscriber that is about to leave. */
+/** Time for the messages that were acknowledged to reach a subscriber that is about to leave. */
 const LINGER_MS = 15;
 
 export class HengeApplication implements Publisher, Subscriber {
@@ -192,7 +192,9 @@ export class RedisSubscriber implements Subscriber {
     this.#send([`${LETTERS[kind]}unsubscribe`, name], () => this.#end([subscription]));
   }
 
-  /** Closes the connection without unsubscribing. The messages that were answered come before the reply to a PING. */
+  /**
+   * Closes the connection without unsubscribing. The messages that were acknowledged come before the reply to a PING.
+   */
   move(forwarder?: SimNode): void {
     if (!this.#client.isConnected || this.#isMoving) return;
     this.#isMoving = true;

@@ -156,7 +156,7 @@ export class SimClient {
   }
 }
 
-/** A fleet whose writes all resolve to their versions, which the checks of a history need. */
+/** A request router whose writes all resolve to their versions, which the checks of a history need. */
 class SimRouter extends RequestRouter {
   constructor(
     private readonly sim: { readonly world: World; readonly random: Random; readonly client: SimClient },

@@ -162,7 +162,8 @@ export class ControlProcess {
   }
 
   /**
-   * Wraps a callback for the registry's answer: it waits while the process is paused, and never runs in a dead process.
+   * Wraps a callback for the registry's response: it waits while the process is paused, and never runs in a dead
+   * process.
    */
   #guarded<T>(done: (response: T) => void): (response: T) => void {
     return (response) => void this.#later(0, () => done(response));
@@ -184,7 +185,7 @@ export class ControlProcess {
           this.#guarded((members) => {
             const isListed = members !== 'unreachable' && members.some(([key]) => key === memberKey(name));
             if (isListed) return this.#readRegions((regions) => this.#begin(topology, [...members, ...regions]));
-            // The registry may be lost between the two answers, or may have lost this record before any node read it.
+            // The registry may be lost between the two responses, or may have lost this record before any node read it.
             if (members !== 'unreachable' && members.length > 0) this.#enlist();
             this.#later(200, () => this.#readTopology());
           }),

@@ -1,6 +1,6 @@
 /**
  * Opens a connection from one node to another and says hello. Real nodes prove their identity; simulated ones only
- * state their number. The native code learns of the connection only after the answer to the hello.
+ * state their number. The native code learns of the connection only after the response to the hello.
  */
 import type { NodeRole } from '../../../src/cluster/index.js';
 import { DIAL_MS_MAX } from '../../../src/daemon/auth/peer-dial.js';
@@ -22,7 +22,7 @@ const SHORT = { ttlMsMax: 1_500, timeoutMs: 500 };
 /** The process that dials. */
 export interface Dialler {
   isDead(): boolean;
-  /** Runs a callback in the next turn of the process. */
+  /** Runs a callback in the next event-loop iteration of the process. */
   soon(run: () => void): void;
   failed(why: string): void;
   /** Takes the connection, and returns its callbacks. `features` are those that both nodes have. */

@@ -187,7 +187,7 @@ export class Faults {
     });
   }
 
-  /** For 6 s at least: longer than an entry looks for a leader, and than it waits for a silent node. */
+  /** For 6 s at least: longer than a forwarder looks for a leader, and than it waits for a silent node. */
   #isolateForLong(): void {
     if (this.#losses.cutOff.size === 0) this.#for(20_000, this.#isolate(this.#node()));
   }

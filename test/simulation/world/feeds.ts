@@ -16,7 +16,7 @@ export interface FeedOpener {
 
 export const IGNORED: EndEvents = { received: () => {}, lost: () => {} };
 
-/** The address at which the other workers of a node reach the one at this place. */
+/** The address at which the other workers of a node reach the one with this index. */
 export const mailboxOf = ({ name }: Machine, workerIndex: number): string => `${name}:worker-${workerIndex}`;
 
 export class FeedDialler {

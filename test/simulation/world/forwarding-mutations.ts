@@ -1,4 +1,4 @@
-/** The planted bugs of an entry (mutations.ts), where the simulated worker passes bytes to and from native code. */
+/** The planted bugs of a forwarder (mutations.ts), where the simulated worker passes bytes to and from native code. */
 import { META_BYTES, Role, readResponse, responseFrame, Status, VERSION_BYTES } from '../../../src/protocol/index.js';
 import { dial } from './dial.js';
 import { replaceStatus } from './mutations.js';
@@ -14,12 +14,12 @@ const SEVENTH_HIT = /\*2\r\n:7\r\n:\d{7}\r\n/g;
 const IN_DOUBT = /-[^\r]*may have been applied[^\r]*/g;
 /** The guard of a repeat, with the length and the bytes of its version. */
 const GUARD = /(\.unless-newer.{4}).{12}/gs;
-/** The extras of the answer to a compared GET: version, time to live and epoch. */
+/** The extras of the response to a compared GET: version, time to live and epoch. */
 const COMPARED_BYTES = META_BYTES + 4;
 const WATCH_ENDED = responseFrame({ status: Status.OK, id: 0, extras: Buffer.alloc(8, 0xff) });
 
 export class ForwarderBugs {
-  /** The chunks that went out on each forwarding connection since its last answer. */
+  /** The blocks that went out on each forwarding connection since its last response. */
   readonly #outstanding = new Map<Socket, Buffer[]>();
 
   constructor(private readonly node: Machine) {}
@@ -52,7 +52,7 @@ export class ForwarderBugs {
     return isDenied ? replaceStatus(bytes, Status.IN_DOUBT, Status.NOT_READY) : bytes;
   }
 
-  /** Repeats the lost requests on a connection of their own, so that their answers confuse nobody. */
+  /** Repeats the lost requests on a connection of their own, so that their responses confuse nobody. */
   lost(socket: Socket): void {
     const chunks = this.#outstanding.get(socket);
     if (chunks === undefined) return;

@@ -6,7 +6,7 @@ import type { NativeWorker, SlotBits } from '../../../src/store/index.js';
 const PROBE_MS_MAX = 300;
 const SEAL_MS_MAX = 15;
 
-/** A late answer counts like a closed port. */
+/** A late response counts like a closed port. */
 export function impatient(done: (result: ProbeResult) => void, nowMs: () => number): typeof done {
   const endMs = nowMs() + PROBE_MS_MAX;
   return (result) => done(nowMs() > endMs ? 'refused' : result);

@@ -11,7 +11,7 @@ import type { World } from './world.js';
 export class Losses {
   /**
    * Isolated nodes, paused nodes and one-way cuts, which keep a node that takes over from asking all other copies. They
-   * count only under `serve`, where such a node goes on after a second without an answer and reports a possible loss.
+   * count only under `serve`, where such a node goes on after a second without a response and reports a possible loss.
    */
   readonly cutOff = new Set<symbol>();
   /** Nodes that were lost and whose copies are not all restored yet. */

@@ -112,7 +112,7 @@ export class Moves {
     if (framesOf(bytes).some(isBatch)) this.tell({ phase: 'streaming', source: name, receiver: this.#newcomer(name) });
   }
 
-  /** A node has answered these frames of another node, which may have handed slots over to it. */
+  /** A node has responded to these frames of another node, which may have handed slots over to it. */
   onResponse(node: Named, native: NativeWorker, bytes: Buffer): void {
     for (const frame of framesOf(bytes)) {
       if (opcodeOf(frame) === Opcode.HANDOVER) this.#led(node, native, readRequest(frame, 0).value);

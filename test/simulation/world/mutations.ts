@@ -2,7 +2,7 @@
  * Planted bugs, to prove that the checks find them. Each one breaks a rule of docs/internals/replication.md or a
  * promise, at the place where the simulator calls the code under test. The product itself contains none of this.
  *
- * Rewriting relies on chunk boundaries: clients and nodes write whole frames.
+ * Rewriting relies on block boundaries: clients and nodes write whole frames.
  */
 
 import { deflateSync } from 'node:zlib';
@@ -331,7 +331,7 @@ export function mutatedNative(native: NativeWorker, options: InstallOptions): Na
   });
 }
 
-/** Answers digests with BUSY, because they would find the writes that `forgetInFlight` forgets. */
+/** Responds to digests with BUSY, because they would find the writes that `forgetInFlight` forgets. */
 export function mutatedCore(core: ClusterSide, mutations: Mutations): ClusterSide {
   if (!mutations.has('forgetInFlight')) return core;
   return {
@@ -358,7 +358,7 @@ function recoveryMutations(native: NativeWorker, { arena, mutations }: InstallOp
     },
   });
   return {
-    // A leader whose copy passes for complete looks at no earlier epoch, and so asks only the present row.
+    // A leader whose copy passes for complete looks at no earlier epoch, and so asks only the present replica set.
     ...(mutations.has('standInUnasked') && withWord(0, () => arena.epoch())),
     ...(mutations.has('newArenaVouches') && withWord(1, () => 0)),
     ...(mutations.has('floorsUntold') && withWord(3, () => 0)),
@@ -398,7 +398,7 @@ export function sealLong(native: NativeWorker, nowMs: () => number): void {
   native.unseal = () => {};
 }
 
-/** Splits a peer's chunk into frames. `isSkipped` marks the writes to acknowledge without applying them. */
+/** Splits a peer's block into frames. `isSkipped` marks the writes to acknowledge without applying them. */
 export function undoubledFrames(
   bytes: Buffer,
   isUndoubled: (slot: number) => boolean,
@@ -418,5 +418,5 @@ export function forgetMissed(native: NativeWorker, node: number, missedBefore: U
 
 /** Offset of the slot in REPLICATE's extras. */
 const SLOT_AT = 4;
-/** The bits of a row's entry that hold the role; the upper ones are marks. */
+/** The bits of a replica in a set that hold its role; the upper ones are marks. */
 const ROLE = 0x0f;

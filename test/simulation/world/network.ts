@@ -211,9 +211,9 @@ interface Side {
   /** The direction to the other side. */
   readonly way: Direction;
   events: EndEvents | undefined;
-  /** Chunks that were written but not sent yet. */
+  /** Blocks that were written but not sent yet. */
   waiting: (Buffer | 'fin')[];
-  /** Chunks in flight. They arrive in this order, even if two are due at the same moment. */
+  /** Blocks in flight. They arrive in this order, even if two are due at the same moment. */
   readonly underWay: (Buffer | 'fin')[];
   waitingBytes: number;
   lastArrivalMs: number;

@@ -44,7 +44,7 @@ export class SimNode implements Machine {
   isDeaf = false;
   /** Its processes pause again and again for a moment, which makes it slow and is no outage. */
   isStarved = false;
-  /** The living workers, and killed ones whose place in the memory is still taken. */
+  /** The living workers, and killed ones whose worker index is still taken. */
   workers: SimWorker[] = [];
   lagLimits: readonly LagLimit[] | undefined;
   #control: ControlProcess | undefined;

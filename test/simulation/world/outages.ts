@@ -7,7 +7,7 @@ import type { FaultPlan } from './parts.js';
 import type { Random } from './random.js';
 import type { World } from './world.js';
 
-/** Longer than a lease and a take-over together, and shorter than the rejoin window. */
+/** Longer than a lease and a failover together, and shorter than the rejoin window. */
 const AWAY_MS = [2_200, 5_000] as const;
 /** This client hears only the nodes that are split off, so it learns of no other leader. */
 const STRANDED_CLIENT = 'c1';

@@ -3,7 +3,7 @@ import type { Machine, Socket } from './parts.js';
 
 /** The longest time between a native call and the moment its output leaves. */
 const LEAVE_MS_MAX = 0.05;
-/** Process time that a chunk costs, besides the time for its bytes. Output waits for it. */
+/** Process time that a block costs, besides the time for its bytes. Output waits for it. */
 const CHUNK_MS = 0.01;
 const BYTES_PER_MS = 100_000;
 
@@ -18,7 +18,7 @@ export class Output {
     private readonly later: (delayMs: number, run: () => void) => void,
   ) {}
 
-  /** The process runs a chunk of so many bytes. */
+  /** The process runs a block of so many bytes. */
   spend(bytes: number): void {
     const { nowMs } = this.node.world.schedule;
     this.#busyUntilMs = Math.max(this.#busyUntilMs, nowMs) + CHUNK_MS + bytes / BYTES_PER_MS;

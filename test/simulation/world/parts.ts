@@ -132,9 +132,9 @@ export interface Socket {
   /** `redis`: of a Redis client. `forwarding`: this worker opened it to forward requests. `feed`: of channels. */
   kind: 'henge' | 'redis' | 'forwarding' | 'feed';
   readonly end: End;
-  /** Chunks that arrived while the process was paused, or before the link was ready. */
+  /** Blocks that arrived while the process was paused, or before the link was ready. */
   readonly arrived: Buffer[];
-  /** Chunks that were written but not given to the kernel yet. Each leaves at its own moment, in order. */
+  /** Blocks that were written but not given to the kernel yet. Each leaves at its own moment, in order. */
   readonly leaving: Buffer[];
   /** The client or peer at the other end. A client is greeted; a peer has a number. */
   readonly guest: Guest & { number: number };

@@ -2,8 +2,9 @@
  * An application with a Redis client: it keeps one connection through the load balancer, and tells how its commands
  * ended. An error means that the command was not applied, unless it says "may have been applied".
  *
- * In calm runs, where nodes only join, leave and stop as planned, no command may get an error. Only an entry that stops
- * may close the connection. It must answer all that it has read, and must not run what it does not answer.
+ * In calm runs, where nodes only join, leave and stop as planned, no command may get an error. Only a forwarder that
+ * stops may close the connection. It must respond to all that it has read, and must not run what it does not respond
+ * to.
  */
 import { pickForwarder } from './balancer.js';
 import type { Ended } from './client.js';
@@ -34,7 +35,7 @@ export interface Sent {
   readonly connection: number;
   readonly beganMs: number;
   readonly endedMs: number;
-  /** A gracefully stopping entry closed the connection before it read the call. */
+  /** A gracefully stopping forwarder closed the connection before it read the call. */
   readonly isUnread: boolean;
 }
 
@@ -80,12 +81,12 @@ export class RedisClient {
     return `${this.#forwarder?.name} on ${this.#number}`;
   }
 
-  /** The time until the entry stops reading; negative if it has, infinite if it does not plan to. */
+  /** The time until the forwarder stops reading; negative if it has, infinite if it does not plan to. */
   get untilDismissalMs(): number {
     return (this.#forwarder?.dismissedAtMs ?? Number.POSITIVE_INFINITY) - this.world.schedule.nowMs;
   }
 
-  /** Goes to another entry, if no reply is owed. */
+  /** Goes to another forwarder, if no reply is owed. */
   move(forwarder?: SimNode): void {
     if (!this.#connection.isOpen || !this.#connection.isIdle) return;
     this.#connection.close();

@@ -24,7 +24,7 @@ const CLIENTS = 3;
 /** Keys of each kind. Every run of workload.ts has at least as many. */
 const KEYS = 3;
 const PAUSE_MS = 12;
-/** A client hardly pauses for this long before and after its entry stops reading. */
+/** A client hardly pauses for this long before and after its forwarder stops reading. */
 const RUSH_MS = 1.5;
 const RUSH_PAUSE_MS = 0.4;
 const PIPELINE_MAX = 4;

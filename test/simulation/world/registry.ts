@@ -2,9 +2,9 @@
  * A simulated registry: linearizable records with revisions, leases and watches, and every fault that real registries
  * have shown. Its state is one map that changes at moments of virtual time. Only the way to it and back is unreliable.
  *
- * Faults: a host cannot reach it, it is slow, an answer is lost after the transaction was committed, a lease is revoked
- * although its owner lives, watches are late, or all data is lost: another registry, empty or with an old backup, takes
- * its place. A lease lapses one TTL after the last keep-alive that arrived, on the registry's clock.
+ * Faults: a host cannot reach it, it is slow, a response is lost after the transaction was committed, a lease is
+ * revoked although its owner lives, watches are late, or all data is lost: another registry, empty or with an old
+ * backup, takes its place. A lease lapses one TTL after the last keep-alive that arrived, on the registry's clock.
  */
 import type { Revision } from '../../../src/cluster/index.js';
 import type { Random } from './random.js';
@@ -24,7 +24,7 @@ export interface RegistryFaults {
   readonly lateMs: Map<string, number>;
   delayMs: number;
   watchDelayMs: number;
-  /** The chance that a request is carried out but its answer is lost. */
+  /** The chance that a request is carried out but its response is lost. */
   responseLostChance: number;
 }
 

@@ -9,14 +9,17 @@ import { framesOf } from '../../support/frames.js';
 const PLANTED_ID = 2 ** 32 - 1;
 const { LEVEL_MASK, IF_ABSENT, KEEP_TTL, LEASE } = RequestFlag;
 
-/** The arena learns that its node was given up from rows in which it is no member. These rows never tell it. */
+/**
+ * The arena learns that its node was given up from replica sets in which it is no member. These replica sets never tell
+ * it.
+ */
 export function asMember(installation: Installation, self: number): Installation {
   const [replicaSets, roles] = [[...installation.replicaSets], [...installation.roles]];
   if (!replicaSets.includes(self)) {
     const at = replicaSets.indexOf(0);
     [replicaSets[at], roles[at]] = [self, ReplicaRole.AWAY];
   }
-  // No slot has the first row.
+  // No slot has the first replica set.
   const rest: number[] = Array(REPLICAS_MAX - 1).fill(0);
   return {
     ...installation,

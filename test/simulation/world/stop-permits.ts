@@ -1,5 +1,5 @@
 /**
- * All nodes ask for their turn to stop at the same moment, again and again, as pods do in a rollback. Each stops when
+ * All nodes ask for the stop permit at the same moment, again and again, as pods do in a rollback. Each stops when
  * Henge allows it, and loses its memory. At that moment every other node must really run and have all its copies.
  */
 import type { SimNode } from './node.js';

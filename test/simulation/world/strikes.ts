@@ -20,7 +20,7 @@ export const STRIKES: readonly Strike[] = VICTIMS.flatMap((victim) => PHASES.map
 /** The name of the state that a run reaches with this strike. */
 export const strikeState = (victim: Victim, phase: Phase): string => `${victim} struck while ${phase}`;
 
-/** About a round trip: a message sent just before has not arrived, has arrived, or was answered. */
+/** About a round trip: a message sent just before has not arrived, has arrived, or has got its response. */
 const AFTER_MS_MAX = 0.8;
 /** Time until all nodes have installed a change that was published. */
 const INSTALL_MS_MAX = 4;

@@ -23,7 +23,7 @@ export const ownKeysOf = (tag: string): string[] => [tagKey('', tag), groupKey('
 
 const tagSlotsOf = (tag: string): number[] => ownKeysOf(tag).map(slotInWorld);
 
-/** The slots for which a node that has missed an epoch still answers, in a role that this epoch took from it. */
+/** The slots that a node that has missed an epoch still serves, in a role that this epoch took from it. */
 export function slotsInDoubt(world: World, slots: readonly number[]): number[] {
   const behind = world.nodes.filter(({ isUp, arena }) => isUp && arena.epoch() < world.view.epoch);
   return behind.flatMap((node) => {

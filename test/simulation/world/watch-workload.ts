@@ -1,6 +1,6 @@
 /**
- * Applications that watch keys through entries, and one that writes them. Each write has a key of its own. When it is
- * acknowledged, every watcher of the key must soon have its event or a gap, unless it knows that it misses events.
+ * Applications that watch keys through forwarders, and one that writes them. Each write has a key of its own. When it
+ * is acknowledged, every watcher of the key must soon have its event or a gap, unless it knows that it misses events.
  * An isolated node may acknowledge a write that the cluster never gets. A watcher that is not told must not find it.
  */
 import { SILENCE_MS_MAX, type Watcher } from '../../../src/client/routing/watches.js';
@@ -11,7 +11,7 @@ import type { World } from './world.js';
 
 const DEADLINE_MS = 1_000;
 const PAUSE_MS = 40;
-/** The prefixes of each watcher. They overlap, so an entry has to unite and to filter them. */
+/** The prefixes of each watcher. They overlap, so a forwarder has to unite and to filter them. */
 const WATCHED = [['w:a', 'w:b'], ['w:b']] as const;
 const WRITTEN = ['w:a', 'w:b'];
 /** The near cache's limit, and two ticks: a simulated worker sends waiting events only at a tick. */

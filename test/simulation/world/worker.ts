@@ -55,7 +55,7 @@ const CHUNK_BYTES = 64 * 1024;
 export class SimWorker {
   readonly native: NativeWorker;
   readonly core: WorkerCore;
-  /** Answers clients. */
+  /** Serves clients. */
   readonly #control: Control;
   isPaused = false;
   isDead = false;
@@ -247,7 +247,7 @@ export class SimWorker {
     }
   }
 
-  /** Kills the process between two instructions. Its place in the memory stays taken until it is reaped. */
+  /** Kills the process between two instructions. Its worker index stays taken until it is reaped. */
   kill(): void {
     if (!this.isDead) this.#node.world.network.unlisten(this.#mailbox);
     this.isDead = true;
@@ -281,7 +281,7 @@ export class SimWorker {
     tell();
   }
 
-  /** Whether the dismissed clients and forwarding nodes have their answers, and have left. */
+  /** Whether the dismissed clients and forwarding nodes have their responses, and have left. */
   get isDrained(): boolean {
     if (this.isDead) return true;
     const { clients, forwarders, sinks } = this.native.connections();

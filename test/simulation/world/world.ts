@@ -166,7 +166,7 @@ export class World implements SimWorld {
     return this.#viewed.view;
   }
 
-  /** The slots' rows in the newest epoch. */
+  /** The slots' replica sets in the newest epoch. */
   get layout(): Layout {
     const { view } = this;
     if (this.#layout?.epoch !== view.epoch) this.#layout = new Layout(view);

@@ -20,7 +20,7 @@ const expiries = (w: Words) => [
   () => ['EXAT', w.moment('seconds')],
   () => ['PXAT', w.moment('milliseconds')],
 ];
-/** With this COUNT Redis too answers in one step. */
+/** With this COUNT Redis too responds in one step. */
 const scanOfKey = (w: Words) => [
   w.key(),
   w.random.pick(['0', '0', '0', '0', 'x', '18446744073709551616']),

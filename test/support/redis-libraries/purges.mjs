@@ -13,7 +13,7 @@ import { countCalls } from './callers.mjs';
 
 const ENTRIES = 300;
 const DELETE = /\r\n(del|unlink|flushdb)\r\n/i;
-/** Time for the entry to forward the deletes. */
+/** Time for the forwarder to forward the deletes. */
 const FORWARD_MS = 200;
 
 const page = readFileSync(new URL('../../../docs/integrations/redis-libraries.md', import.meta.url), 'utf8');

@@ -65,7 +65,7 @@ export const LIMITERS = {
     const config = { rateLimit: false };
     app.get('/own', { config, preHandler: app.rateLimit({ max: 2 }) }, origin);
     app.get('/other', { config, preHandler: app.rateLimit({ max: 2, timeWindow: 7 * HOUR_MS }) }, origin);
-    // Versions without createRateLimit answer these with 404.
+    // Versions without createRateLimit respond to these with 404.
     const check = app.createRateLimit?.({ max: 3, timeWindow: () => 5 * HOUR_MS });
     const ways = { count: {}, peek: { increment: false }, refund: { refund: true } };
     for (const [path, how] of Object.entries(check ? ways : {})) {

@@ -6,7 +6,7 @@ afterEach(() => void vi.useRealTimers());
 
 const silence = () => new Promise<string>(() => undefined);
 
-test('a read is sent again after a failure and after silence, and no more after its answer', async () => {
+test('a read is sent again after a failure and after silence, and no more after its response', async () => {
   const attempt = vi.fn(async () => 'value');
   attempt.mockRejectedValueOnce(new Error('closed')).mockImplementationOnce(silence);
   const response = persist(attempt, 100);

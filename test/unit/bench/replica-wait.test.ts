@@ -2,7 +2,7 @@ import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { ReplicaWait } from '../../../bench/compare/apps/stores/replica-wait.js';
 
-test('the writes of a turn share one WAIT, and later ones avoid its connection', async () => {
+test('the writes of an event-loop iteration share one WAIT, and later ones avoid its connection', async () => {
   const [sent, done, confirms]: [string[], string[], ((replicas: number) => void)[]] = [[], [], []];
   const writes = new ReplicaWait(
     ['a', 'b'].map((name) => ({

@@ -78,7 +78,7 @@ describe('a key with one writer', () => {
     expect(judged(writes, reads, { level: 'quorum', given: costs([death(60_100)]) })).toBe('lost');
   });
 
-  test('written at one, may lack writes in a degraded answer; written at quorum, it may not', () => {
+  test('written at one, may lack writes in a degraded result; written at quorum, it may not', () => {
     const writes = [set(1, 0), set(2, 100)];
     expect(judged(writes, [read(1, 200, { isDegraded: true })], { level: 'one' })).toBeUndefined();
     expect(judged(writes, [read(1, 200, { isDegraded: true })], { level: 'quorum' })).toBe('stale');
@@ -184,7 +184,7 @@ describe('a failed call', () => {
     expect(costs([{ ...death(1_000), harm: 'none' }]).accountFor(failure('CONNECTION_LOST', 995))).toBe(false);
   });
 
-  test('is not excused when it is a read that others could answer', () => {
+  test('is not excused when it is a read that others could serve', () => {
     const broken = failure('CONNECTION_LOST', 995, { isWrite: false, maybeApplied: false, level: 'primary' });
     expect(costs([death(1_000)]).accountFor(broken)).toBe(false);
     expect(costs([death(1_000)], { rf: 2 }).accountFor(broken)).toBe(false);

@@ -129,7 +129,7 @@ describe('a sound cache', () => {
     expect(verdictOf(findings, FACTS)).toBe('passed');
   });
 
-  it('that sometimes loses answers is only reported as failed', async () => {
+  it('that sometimes loses responses is only reported as failed', async () => {
     class Unreliable extends SoundCache {
       override async set(key: string, value: string | number): Promise<void> {
         if (this.isTime(10)) throw lost(false);
@@ -277,7 +277,7 @@ describe('a cache that', () => {
     expect((await findingsOn(new Confused(new World()))).counts.foreign).toBeGreaterThan(0);
   });
 
-  it('answers late is reported as slow', async () => {
+  it('responds late is reported as slow', async () => {
     class Slow extends SoundCache {
       override async set(key: string, value: string | number): Promise<void> {
         if (this.isTime(20)) await this.world.sleep(SLOW_MS + 1);
@@ -289,7 +289,7 @@ describe('a cache that', () => {
     expect(verdictOf(findings, { ...FACTS, allowed: ['slow'] })).toBe('passed');
   });
 
-  it('stops answering at the end does not pass, even if failures are allowed', async () => {
+  it('stops responding at the end does not pass, even if failures are allowed', async () => {
     class Gone extends SoundCache {
       override async read(key: string): Promise<Entry | undefined> {
         if (this.operations > PERMITS / 2) throw lost(false);

@@ -17,7 +17,7 @@ test('nodes of other versions, other commits or no version are named', () => {
   });
 });
 
-test('a node that does not answer makes no cluster mixed', () => {
+test('a node that does not respond makes no cluster mixed', () => {
   const silent = { ...node('b', ''), isAnswering: false };
   expect(versionsOf([node('a', '0.2.0', 'aa'), silent])).toEqual({
     isMixed: false,

@@ -24,7 +24,7 @@ async function connect(): Promise<Henge> {
 it.each([
   [8, 8],
   [64, 32],
-])('answers %i calls of one tick in their order, %i of them in the first turn', async (count, atOnce) => {
+])('resolves %i calls of one tick in their order, %i of them in the first iteration', async (count, atOnce) => {
   const client = await connect();
   const taken = vi.spyOn(Pipeline.prototype, 'takeFrame');
   const order: string[] = [];

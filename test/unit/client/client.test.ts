@@ -108,7 +108,7 @@ describe('get and set', () => {
     expect(await client.get('k')).toEqual(Buffer.from('before'));
   });
 
-  it('values do not change when later answers arrive', async () => {
+  it('values do not change when later responses arrive', async () => {
     await client.set('a', Buffer.alloc(100, 'a'));
     await client.set('b', Buffer.alloc(100, 'b'));
     const first = await client.get<Buffer>('a');
@@ -176,7 +176,7 @@ describe('get and set', () => {
     expect(levels).toEqual([0, 1, 1]);
   });
 
-  it('all requests of a tick are sent together, and answers may come in any order', async () => {
+  it('all requests of a tick are sent together, and responses may come in any order', async () => {
     await Promise.all(Array.from({ length: 2_000 }, (_, i) => client.set(`k${i}`, `value ${i}`)));
     const values = await Promise.all(Array.from({ length: 2_000 }, (_, i) => client.get(`k${1_999 - i}`)));
     expect(values).toEqual(Array.from({ length: 2_000 }, (_, i) => `value ${1_999 - i}`));
@@ -299,7 +299,7 @@ describe('calls with many keys', () => {
       throw new Error('the list broke');
     })();
     await expect(client.getMany(broken)).rejects.toThrow('the list broke');
-    // Node reports unhandled rejections before it goes on to the next turn of the event loop.
+    // Node reports unhandled rejections before it goes on to the next iteration of the event loop.
     await new Promise((resolve) => setImmediate(resolve));
     process.off('unhandledRejection', note);
     expect(unhandled).toEqual([]);
@@ -420,7 +420,7 @@ describe('the client', () => {
     expect(server.connections).toBe(1);
   });
 
-  it('says UNREACHABLE when no seed answers, and INVALID_ARGUMENT for a malformed address', async () => {
+  it('says UNREACHABLE when no seed responds, and INVALID_ARGUMENT for a malformed address', async () => {
     expect(await codeOf(Henge.connect({ seeds: 'non:sense' }))).toBe('INVALID_ARGUMENT');
     expect(await codeOf(Henge.connect({ seeds: '127.0.0.1:1', connectDeadlineMs: 100 }))).toBe('UNREACHABLE');
   });

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { CopyRead } from '../../../src/client/calls/copy-read.js';
 import { forAll } from '../../support/for-all.js';
 
-/** A copy's answer: a version with a value, the version of a delete, or no answer. */
+/** A copy's response: a version with a value, the version of a delete, or no response. */
 interface Copy {
   readonly version: number;
   readonly isMiss: boolean;
@@ -12,7 +12,7 @@ interface Copy {
 
 const versionText = (version: number): string => (version === 0 ? '' : String(version).padStart(28, '0'));
 
-/** Runs a read on copies that answer in the order in which they are asked. */
+/** Runs a read on copies that respond in the order in which they are asked. */
 function run(copies: readonly Copy[], needed: number): { state: string; newest: Copy | undefined; asked: number } {
   const read = new CopyRead<Copy, Copy>([{ copies, needed, mayLack: false }]);
   const open: Copy[] = [];
@@ -43,7 +43,7 @@ const miss: Copy = { version: 0, isMiss: true, fails: false };
 const failure = (): Copy => ({ version: 0, isMiss: true, fails: true });
 
 describe('a read of several copies', () => {
-  it('returns the newest of the needed answers', () => {
+  it('returns the newest of the needed responses', () => {
     expect(run([value(1), value(3)], 2)).toEqual({ state: 'done', newest: value(3), asked: 2 });
     expect(run([value(3), value(1)], 2)).toEqual({ state: 'done', newest: value(3), asked: 2 });
   });
@@ -62,7 +62,7 @@ describe('a read of several copies', () => {
     expect(run([failure(), failure()], 1)).toMatchObject({ state: 'short', asked: 2 });
   });
 
-  it('is short as soon as too few copies can still answer', () => {
+  it('is short as soon as too few copies can still respond', () => {
     const read = new CopyRead<string, string>([{ copies: ['b', 'c'], needed: 2, mayLack: false }]);
     read.next();
     read.next();
@@ -70,7 +70,7 @@ describe('a read of several copies', () => {
     expect(read.state).toBe('short');
   });
 
-  it('is done or short, and done exactly when enough copies can answer', () => {
+  it('is done or short, and done exactly when enough copies can respond', () => {
     const copy = fc.record({ version: fc.nat({ max: 5 }), isMiss: fc.boolean(), fails: fc.boolean() });
     forAll(fc.array(copy, { maxLength: 6 }), fc.integer({ min: 1, max: 4 }), (copies, needed) => {
       const { state, newest } = run(copies, needed);

@@ -85,7 +85,7 @@ describe('after the network forgot all connections', () => {
 });
 
 describe('a slow node', () => {
-  it('answers a write in the end, although it greets a new connection sooner', async () => {
+  it('responds to a write in the end, although it greets a new connection sooner', async () => {
     await begin(1, 1);
     cluster.disturb('a', ({ opcode }) => (opcode === Opcode.HELLO ? undefined : { delayMs: 600 }));
     expect(await client.increment('count')).toBe(1);
@@ -101,7 +101,7 @@ describe('a slow node', () => {
     expect(connections()).toBe(2);
   });
 
-  it('gets few connections if it greets them all and answers on none', async () => {
+  it('gets few connections if it greets them all and responds on none', async () => {
     await begin(1, 1, { suspectAfterMs: 40 });
     cluster.disturb('a', ({ opcode }) => (opcode === Opcode.HELLO ? undefined : 'ignore'));
     await errorOf(client.get('key'));

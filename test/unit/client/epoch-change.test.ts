@@ -117,7 +117,7 @@ it('fails a call that waits for an address when it is closed', async () => {
   await failed;
 });
 
-it('keeps using a node whose address was missing for a moment while an answer was in flight', async () => {
+it('keeps using a node whose address was missing for a moment while a response was in flight', async () => {
   const { topology } = cluster.server('a') as { topology: { members: { name: string; address: string }[] } };
   const [slow = '', next = ''] = cluster.keysOf(['b'], 2);
   cluster.disturb('b', ({ key }) => (key.toString() === slow ? { delayMs: 300 } : undefined));

@@ -98,7 +98,7 @@ describe('with two copies of three nodes, a node that dies', () => {
     expect(await client.getEntry(key)).toMatchObject({ value: 'value', isDegraded: false });
   });
 
-  it('has its reads in flight answered by replicas at once', async () => {
+  it('has its reads in flight served by replicas at once', async () => {
     const keys = cluster.keysOf(['a'], 50);
     await client.setMany(keys.map((key) => [key, key] as const));
     cluster.disturb('a', (frame) => (isGet(frame) ? 'ignore' : undefined));
@@ -132,7 +132,7 @@ describe('with two copies of three nodes, a node that dies', () => {
     expect(await write).toMatchObject({ code: 'CONNECTION_LOST', maybeApplied: true });
   });
 
-  it('makes quorum reads wait, because replicas never answer them', async () => {
+  it('makes quorum reads wait, because replicas never serve them', async () => {
     const [key = ''] = cluster.keysOf(['a'], 1);
     await client.set(key, 'value');
     await cluster.server('a').stop();
@@ -205,7 +205,7 @@ describe('a node that stalls', () => {
     expect(await client.getEntry(key)).toMatchObject({ value: 2, isDegraded: false });
   });
 
-  it('makes reads wait if no other copy can answer, and is not asked twice', async () => {
+  it('makes reads wait if no other copy can serve them, and is not asked twice', async () => {
     const [key = ''] = cluster.keysOf(['a', 'b'], 1);
     await client.set(key, 1);
     cluster.publish(['b']);
@@ -243,7 +243,7 @@ describe('a node that stalls', () => {
 describe('a node that leaves the cluster', () => {
   beforeEach(() => begin(3, { rf: 2 }));
 
-  it.each([false, true])('may take its time to answer the calls in flight; was away: %s', async (wasAway) => {
+  it.each([false, true])('may take its time to respond to the calls in flight; was away: %s', async (wasAway) => {
     const [key] = cluster.keysOf(['a'], 1) as [string];
     cluster.server('a').intercept = (frame) => (isWrite(frame) || isGet(frame) ? { delayMs: 1_500 } : 'serve');
     const write = client.set(key, 1, { ack: 'quorum', deadlineMs: 5_000 });
@@ -270,8 +270,8 @@ describe('a node that leaves the cluster', () => {
   });
 });
 
-describe('a node that answers no call in time', () => {
-  it('is avoided until it answers: reads go to replicas, and writes fail at once', async () => {
+describe('a node that responds to no call in time', () => {
+  it('is avoided until it responds: reads go to replicas, and writes fail at once', async () => {
     await begin(3, { rf: 2 }, { deadlineMs: 60 });
     const [key = ''] = cluster.keysOf(['a'], 1);
     await client.set(key, 1);
@@ -314,7 +314,7 @@ describe('a silent node at which many calls have timed out', () => {
 });
 
 describe('a leader that is not ready', () => {
-  it('has its reads answered by replicas, and its writes held until it is ready', async () => {
+  it('has its reads served by replicas, and its writes held until it is ready', async () => {
     await begin(3, { rf: 2 });
     const [key = ''] = cluster.keysOf(['a'], 1);
     await client.set(key, 1);
@@ -328,7 +328,7 @@ describe('a leader that is not ready', () => {
     expect(await client.getEntry(key)).toMatchObject({ value: 2, isDegraded: false });
   });
 
-  it('answers degraded reads itself if no other copy can', async () => {
+  it('serves degraded reads itself if no other copy can', async () => {
     await begin(3, { rf: 2 });
     const [key = ''] = cluster.keysOf(['a', 'b'], 1);
     await client.set(key, 1);
@@ -368,7 +368,7 @@ describe('a leader that is not ready', () => {
     });
     const writes = keys.map((key) => client.set(key, 0, { deadlineMs: 5_000 }));
     await until(() => refusals >= keys.length);
-    // Answers come in the order of the requests, so the client has read all refusals. It holds the writes for now.
+    // Responses come in the order of the requests, so the client has read all refusals. It holds the writes for now.
     await client.stats('a');
     isRefusing = false;
     for (let i = 1; i < 20; i++) for (const key of keys) writes.push(client.set(key, i, { deadlineMs: 5_000 }));
@@ -402,7 +402,7 @@ describe('with three copies, a read from replicas', () => {
     expect(await client.get(key)).toBe('old');
   });
 
-  it('needs both replicas, and waits for the next epoch if one cannot answer', async () => {
+  it('needs both replicas, and waits for the next epoch if one cannot serve it', async () => {
     cluster.disturb('b', (frame) =>
       isGet(frame) && levelOf(frame) === 3 ? { status: Status.NOT_IN_SYNC } : undefined,
     );

@@ -47,7 +47,7 @@ const moved = (epoch: number) => {
   return { status: Status.MOVED, extras };
 };
 
-describe('a node that does not answer', () => {
+describe('a node that does not respond', () => {
   it('fails a call at its deadline, and a write may have run', async () => {
     server.intercept = ({ opcode }) => (opcode <= Opcode.APPEND ? 'ignore' : 'serve');
     const read = await errorOf(client.get('k', { deadlineMs: 50 }));
@@ -63,7 +63,7 @@ describe('a node that does not answer', () => {
     expect(deadlines).toEqual([250, 65_535]);
   });
 
-  it('does not confuse later calls if its answer comes late', async () => {
+  it('does not confuse later calls if its response comes late', async () => {
     const late: Buffer[] = [];
     first(Opcode.GET, 1, (frame) => {
       late.push(responseFrame({ status: Status.OK, id: frame.id, encoding: 1, value: Buffer.from('late') }));
@@ -71,7 +71,7 @@ describe('a node that does not answer', () => {
     });
     expect((await errorOf(client.get('slow', { deadlineMs: 30 }))).code).toBe('DEADLINE');
     await client.set('k', 'right');
-    // The late answer arrives just before the answer to the next request.
+    // The late response arrives just before the response to the next request.
     first(Opcode.GET, 1, (frame) =>
       Buffer.concat([
         ...late,
@@ -204,7 +204,7 @@ describe('a node that is gone', () => {
 
 describe('a peer that breaks the protocol', () => {
   it.each([
-    ['an answer nobody asked for', responseFrame({ status: Status.OK, id: 0x7fff0000 })],
+    ['a response nobody asked for', responseFrame({ status: Status.OK, id: 0x7fff0000 })],
     ['a frame of 4 GiB', Buffer.from('ffffffff00000000', 'hex')],
     ['a frame of no length', Buffer.alloc(12)],
   ])('by %s loses its connection, and the client goes on', async (_, bytes) => {
@@ -242,7 +242,7 @@ describe('a peer that breaks the protocol', () => {
 });
 
 describe('an overloaded node', () => {
-  it('is asked again after a pause, until it can answer', async () => {
+  it('is asked again after a pause, until it can serve the call', async () => {
     first(Opcode.SET, 3, () => ({ status: Status.BUSY }));
     await client.set('k', 'value');
     expect(server.count(Opcode.SET)).toBe(4);
@@ -420,9 +420,9 @@ it('a clear ends when its signal fires, although the node is silent', async () =
 });
 
 describe('bounds', () => {
-  it('too many requests in flight fail with QUEUE_FULL, and the others are answered', async () => {
+  it('too many requests in flight fail with QUEUE_FULL, and the others are served', async () => {
     const narrow = await connect({ inFlightMax: 10 });
-    // Answers come in order, so the one to the connection's subscription has arrived too.
+    // Responses come in order, so the one to the connection's subscription has arrived too.
     await narrow.get('k0');
     const outcomes = await Promise.allSettled(Array.from({ length: 30 }, (_, i) => narrow.set(`k${i}`, i)));
     const refused = outcomes.filter(({ status }) => status === 'rejected');

@@ -1,4 +1,4 @@
-/** How getOrSet uses a node's fill leases. The server answers whatever a test wants. */
+/** How getOrSet uses a node's fill leases. The server responds with whatever a test wants. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Henge } from '../../../src/index.js';
 import { Hint, META_BYTES, Opcode, RequestFlag, type RequestFrame, Status } from '../../../src/protocol/index.js';
@@ -20,7 +20,7 @@ afterEach(async () => {
   await server.stop();
 });
 
-/** The answer to a miss, with a token. */
+/** The response to a miss, with a token. */
 function lease(hints = 0): Interception {
   const extras = Buffer.alloc(META_BYTES, 1);
   return { status: Status.NOT_FOUND, hints, extras };

@@ -17,7 +17,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-/** A first wave has gone to so many nodes. `respond` lets some answer, and their callers write to all. */
+/** A first wave has gone to so many nodes. `respond` lets some of them respond, and their callers write to all. */
 async function afterWave(nodes: number, last: Partial<Flushed> = {}) {
   const flusher = new Flusher(
     new Deadlines(

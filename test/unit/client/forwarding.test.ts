@@ -110,7 +110,7 @@ describe("with forward: 'auto'", () => {
     }
   });
 
-  it('a seed that does not answer is passed over', async () => {
+  it('a seed that does not respond is passed over', async () => {
     block('bc');
     start({ seeds: [(await proxy('')).address, REFUSING, addressOf('a')] });
     await servesAll();
@@ -138,7 +138,7 @@ describe("with forward: 'auto'", () => {
     await until(() => cluster.server('a').connections === 1);
   });
 
-  it('a member that dies and returns causes no event and few dials, and replicas answer at once', async () => {
+  it('a member that dies and returns causes no event and few dials, and replicas respond at once', async () => {
     start({ seeds: addressOf('a') });
     await servesAll();
     const key = keyOf('b', 'c');
@@ -173,7 +173,7 @@ describe("with forward: 'auto'", () => {
     expect([forwards(), events]).toEqual([1, []]);
   });
 
-  it('a member that dies while a seed still answers for it causes no event', async () => {
+  it('a member that dies while a seed still responds for it causes no event', async () => {
     block('b');
     let noops = 0;
     cluster.disturb('b', ({ opcode }) => (opcode === Opcode.NOOP && ++noops > 1 ? 'reset' : undefined));
@@ -203,7 +203,7 @@ describe("with forward: 'always'", () => {
     expect([new Set(dialled), events]).toEqual([new Set([address]), []]);
   });
 
-  it('a write that the entry lost is in doubt and is not repeated, and a read is answered', async () => {
+  it('a write that the forwarder lost is in doubt and is not repeated, and a read is served', async () => {
     start({ seeds: addressOf('a'), forward: 'always' });
     const key = keyOf('b', 'c');
     await client.set(key, 1);
@@ -213,7 +213,7 @@ describe("with forward: 'always'", () => {
     expect(await client.getEntry(key)).toMatchObject({ value: 1, isDegraded: true });
   });
 
-  it('a dead member is down, replicas answer for it, and it is used again when it returns', async () => {
+  it('a dead member is down, replicas serve its reads, and it is used again when it returns', async () => {
     start({ seeds: addressOf('a'), forward: 'always' });
     const key = keyOf('b', 'c');
     await client.set(key, 1);
@@ -253,7 +253,7 @@ describe("with forward: 'always'", () => {
     expect(down).not.toHaveBeenCalled();
   });
 
-  it('calls that a stopping entry did not run go through the next one, and no read is degraded', async () => {
+  it('calls that a stopping forwarder did not run go through the next one, and no read is degraded', async () => {
     const [first, second] = [await proxy('a'), await proxy('c')];
     routes.set(second.address, REFUSING);
     start({ seeds: [first.address, second.address], forward: 'always' });
@@ -269,7 +269,7 @@ describe("with forward: 'always'", () => {
     expect(await calls).toMatchObject([2, { value: 2, isDegraded: false }]);
   });
 
-  it('an entry of an old release is named in the error', async () => {
+  it('a forwarder of an old release is named in the error', async () => {
     cluster.server('a').peers = undefined;
     start({ seeds: addressOf('a'), forward: 'always' });
     const error = await errorOf(client.set(keyOf('b'), 1, { deadlineMs: 200 }));
@@ -319,7 +319,7 @@ describe('while a seed of an older release forwards to a member', () => {
   });
 });
 
-it('a confirmation counts for nothing if the entry ends the watch right behind it', async () => {
+it('a confirmation counts for nothing if the forwarder ends the watch right behind it', async () => {
   const ended = responseFrame({ status: Status.OK, id: 0, extras: Buffer.alloc(8, 0xff) });
   let isEnding = true;
   for (const name of 'abc') {

@@ -235,7 +235,7 @@ describe('when the cache fails', () => {
 });
 
 describe('the number of simultaneous loads', () => {
-  it('is at most loadsMax, and the others wait for their turn', async () => {
+  it('is at most loadsMax, and the others wait for a permit', async () => {
     let running = 0;
     let runningMost = 0;
     const load = async () => {
@@ -253,7 +253,7 @@ describe('a loader that never ends', () => {
   const hang = () => new Promise<string>(() => {});
   const options = { loadDeadlineMs: 50 };
 
-  it('is given up for all waiting callers, frees its turn, and the next caller loads again', async () => {
+  it('is given up for all waiting callers, frees its permit, and the next caller loads again', async () => {
     const keys = ['a', 'b', 'c'];
     const asked = await Promise.allSettled([...keys, ...keys].map((key) => client.getOrSet(key, hang, options)));
     const codes = asked.map((outcome) => outcome.status === 'rejected' && outcome.reason.code);
@@ -314,7 +314,7 @@ describe("a caller's signal", () => {
     expect(await client.getOrSet('k', () => 2)).toBe(2);
   });
 
-  it('saves the origin a load whose turn comes when no caller waits any more', async () => {
+  it('saves the origin a load whose permit comes when no caller waits any more', async () => {
     const narrow = await Henge.connect({ seeds: server.address, loadsMax: 1 });
     let finish = (_: string): void => undefined;
     const loadFirst = vi.fn(() => new Promise<string>((resolve) => (finish = resolve)));

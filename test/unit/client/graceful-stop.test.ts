@@ -34,7 +34,7 @@ describe.each([2, 3])('with %i copies, the successor of a leader that stops grac
     await cluster.stop();
   });
 
-  it('is waited for, so that no replica answers with the value before a write that only the leader has', async () => {
+  it('is waited for, so that no replica serves the value before a write that only the leader has', async () => {
     const read = client.getEntry(key, { deadlineMs: 60_000 });
     const askedAgain = until(() => cluster.server('b').seen.filter(isRead).length >= 2);
     await Promise.race([read, askedAgain]);
@@ -43,7 +43,7 @@ describe.each([2, 3])('with %i copies, the successor of a leader that stops grac
     expect(await read).toMatchObject({ value: 'new', isDegraded: false });
   });
 
-  it('has a read answered by replicas before its deadline would pass, and at most 200 ms before', async () => {
+  it('has a read served by replicas before its deadline would pass, and at most 200 ms before', async () => {
     const beganMs = performance.now();
     expect(await client.getEntry(key, { deadlineMs: 500 })).toMatchObject({ value: 'old', isDegraded: true });
     expect(performance.now() - beganMs).toBeGreaterThanOrEqual(295);

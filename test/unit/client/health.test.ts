@@ -17,7 +17,7 @@ describe('a breaker', () => {
     expect(breaker.isOpen).toBe(true);
   });
 
-  it('sends a probe now and then while it is open, and closes at the first answer in time', () => {
+  it('sends a probe now and then while it is open, and closes at the first response in time', () => {
     const breaker = new Breaker();
     expect(breaker.takeProbe(0, half)).toBe(false);
     breaker.observe(vitals(20), 1_000, half);

@@ -34,7 +34,7 @@ const levelOf = ({ flags }: RequestFrame): number => flags & RequestFlag.LEVEL_M
 const isHedge = (frame: RequestFrame): boolean => isRead(frame) && levelOf(frame) === 2;
 const hedges = (): RequestFrame[] => cluster.servers.flatMap(({ seen }) => seen.filter(isHedge));
 
-it('a read that its node never answers is answered by another copy, once', async () => {
+it('a read without a response from its node is served by another copy, once', async () => {
   const [key = ''] = cluster.keysOf(['a'], 1);
   await client.set(key, 'value');
   const before = hedges().length;
@@ -43,7 +43,7 @@ it('a read that its node never answers is answered by another copy, once', async
   expect(hedges().length).toBe(before + 1);
 });
 
-it('the second answer is ignored, and does not confuse later calls', async () => {
+it('the second response is ignored, and does not confuse later calls', async () => {
   const keys = cluster.keysOf(['a'], 8);
   await client.setMany(keys.map((key) => [key, key] as const));
   cluster.disturb('a', (frame) => (isRead(frame) ? { delayMs: 60 } : undefined));
@@ -54,7 +54,7 @@ it('the second answer is ignored, and does not confuse later calls', async () =>
   for (const server of cluster.servers) expect(server.connections).toBe(1);
 });
 
-it('an answer from a copy that is not in sync does not count', async () => {
+it('a response from a copy that is not in sync does not count', async () => {
   const [key = ''] = cluster.keysOf(['a'], 1);
   await client.set(key, 'value');
   cluster.disturb('a', (frame) => (isRead(frame) ? { delayMs: 60 } : undefined));

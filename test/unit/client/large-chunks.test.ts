@@ -15,7 +15,7 @@ const HEAD: Head = {
 const LEVEL_MASK = 3;
 const jobAt = (level: number) => ({ key: 'video', deadlineMs: 1_000, level });
 
-/** The replica has the head but no chunk, and it answers every read that it may. */
+/** The replica has the head but no chunk, and it serves every read that it may. */
 function withLaggingReplica(leaderHasChunks: boolean) {
   const deleted: unknown[] = [];
   const issue = async ({ opcode, key, flags, mayHedge }: Draft) => {

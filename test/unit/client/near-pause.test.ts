@@ -56,7 +56,7 @@ it.for(Object.entries(PAUSES))('hits again after the pause of %s, but not with o
   expect(await client.get('key')).toBeUndefined();
 });
 
-it('does not take an answer that waited during the pause as a sign of life', async () => {
+it('does not take a response that waited during the pause as a sign of life', async () => {
   await new Promise<void>((resolve) => {
     server.intercept = ({ opcode }) => {
       if (opcode !== Opcode.WATCH) return 'serve';

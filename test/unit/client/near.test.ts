@@ -29,7 +29,7 @@ const keptOf = (value: unknown, more: Partial<Kept> = {}): Kept => {
 const read = (key: string, value: unknown, more?: Partial<Kept>): Promise<unknown> =>
   near.get(key, async () => keptOf(value, more));
 
-/** Whether a read is answered without asking a node. */
+/** Whether a read is served without asking a node. */
 async function isKept(key: string): Promise<boolean> {
   let isAsked = false;
   await near.get(key, async () => {
@@ -61,7 +61,7 @@ describe('a value that was read', () => {
     expect(await isKept('short')).toBe(false);
   });
 
-  it('is not kept if its key changed while the answer was in flight', async () => {
+  it('is not kept if its key changed while the response was in flight', async () => {
     for (const change of [() => near.happened(EventKind.WRITTEN, Buffer.from('key')), () => near.gap(true)]) {
       await near.get('key', async () => {
         change();
@@ -78,7 +78,7 @@ describe('a value that was read', () => {
     expect(await isKept('key')).toBe(true);
   });
 
-  it('is not kept while events may be missing, or if a replica answered', async () => {
+  it('is not kept while events may be missing, or if a replica served it', async () => {
     await read('copy', 'value', { isFromLeader: false });
     expect(await isKept('copy')).toBe(false);
     near.gap(false);

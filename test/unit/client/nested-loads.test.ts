@@ -73,7 +73,7 @@ describe('nested loads', () => {
     expect(sum(await asked)).toBe(20);
   });
 
-  it('end if a top-level caller began the inner load, and it waits for a turn', async () => {
+  it('end if a top-level caller began the inner load, and it waits for a permit', async () => {
     const load = vi.fn(() => 1);
     const outer = () => pass(20).then(() => client.getOrSet('inner', load));
     const outers = times(LOADS_MAX + 2, (i) => client.getOrSet(`outer${i}`, outer));
@@ -96,7 +96,7 @@ describe('nested loads', () => {
     expect(Math.max(first.openMost, second.openMost)).toBeLessThanOrEqual(LOADS_MAX);
   });
 
-  it('end if the lease of the inner key waits for a turn of another client', async () => {
+  it('end if the lease of the inner key waits for a permit of another client', async () => {
     const ask = (cache: Henge, own: string, theirs: string) => [
       times(LOADS_MAX, (i) =>
         cache.getOrSet(`${own}${i}`, async () => {
@@ -110,7 +110,7 @@ describe('nested loads', () => {
     expect(await client.getMany(['a0', 'b0'])).toEqual([1, 1]);
   });
 
-  it('let another process load a key whose turn cannot come', async () => {
+  it('let another process load a key whose permit cannot come', async () => {
     const theirs = Buffer.from('theirs');
     const loading = { status: Status.NOT_FOUND, hints: Hint.LOADING, extras: Buffer.alloc(META_BYTES, 1) };
     server.intercept = ({ key }) => (key.equals(theirs) ? loading : 'serve');

@@ -70,7 +70,7 @@ describe.each([
     await until(() => client.metrics().unstored === 3);
   });
 
-  it('a call with a deadline longer than the outage so far is answered when a node returns', async () => {
+  it('a call with a deadline longer than the outage so far is served when a node returns', async () => {
     await begin(count);
     await kill(names);
     await pass(50);
@@ -112,7 +112,7 @@ it('after an outage of all nodes, calls wait for the others as soon as one node 
   expect(await client.get(key)).toBe('value');
 });
 
-it('a node that answered no call in time is probed again, although all calls fail at once meanwhile', async () => {
+it('a node that responded to no call in time is probed again, although all calls fail at once meanwhile', async () => {
   await begin(1, { deadlineMs: 60 });
   cluster.disturb('a', () => ({ delayMs: 300 }));
   const isLeftAlone = (): Promise<boolean> =>
@@ -126,7 +126,7 @@ it('a node that answered no call in time is probed again, although all calls fai
   await until(async () => !(await isLeftAlone()));
 });
 
-it('calls that a node did not answer before its connection broke do not count against it afterwards', async () => {
+it('calls outstanding when a node's connection broke do not count against it afterwards', async () => {
   await begin(1, { deadlineMs: 60, suspectAfterMs: DEADLINE_MS });
   const outcome = (): Promise<string> => client.set('k', 1).then(String, ({ code }: HengeError) => code);
   cluster.disturb('a', ({ opcode }) => (opcode === Opcode.HELLO ? undefined : 'ignore'));
@@ -193,7 +193,7 @@ describe('when one of three nodes cannot be reached', () => {
     const server = cluster.server('a');
     const [key = ''] = cluster.keysOf(['a'], 1);
     const hellos = (): number => server.count(Opcode.HELLO);
-    // Like the address of a container that is gone: connections are neither refused nor answered.
+    // Like the address of a container that is gone: connections are neither refused nor accepted.
     cluster.disturb('a', ({ opcode }) => (opcode === Opcode.HELLO ? 'ignore' : undefined));
     cluster.publish(['a']);
     const before = hellos();

@@ -74,7 +74,7 @@ async function writesAfter(keys: readonly string[], deadlineMs?: number): Promis
   return counts;
 }
 
-it('gathers the calls of later ticks until the turn ends, while the node has not responded', async () => {
+it('gathers the calls of later ticks until the iteration ends, while the node has not responded', async () => {
   expect(await writesAfter(['a', 'b', 'c'])).toEqual([1, 1, 1]);
   await nextIteration();
   expect(written.map((part) => part.toString('latin1').at(-1))).toEqual(['a', 'c']);
@@ -146,7 +146,7 @@ it('tells when a renewal leaves that had to wait for the connection', async () =
   expect([writesBefore, written.length]).toEqual([[1], 2]);
 });
 
-it('sends requests even if every turn of the event loop is slow', async () => {
+it('sends requests even if every iteration of the event loop is slow', async () => {
   nowMs += SLOW_ITERATION_MS;
   void read('city:3');
   for (let iterations = 0; iterations < ITERATIONS_MAX; iterations++) {

@@ -18,7 +18,7 @@ const reason = (part: Partial<RetryReason>): RetryReason => ({
   ...part,
 });
 const half = (): number => 0.5;
-describe('a request without an answer', () => {
+describe('a request without a response', () => {
   it('is sent again if it did not run, or is a read', () => {
     for (const kind of ['moved', 'busy', 'lost'] as const) {
       expect(retryAfter(reason({ kind }), new Budget(), half)).toBeDefined();

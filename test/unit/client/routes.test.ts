@@ -87,7 +87,7 @@ describe('routes during a change of members', () => {
   };
 
   it.each<World>([{ rf: 1 }, { rf: 2, away: ['c'] }, { rf: 3, away: ['b'], returning: ['e'] }])(
-    'have the rows that nodes compute, with %j',
+    'have the replica sets that nodes compute, with %j',
     (world) => {
       const view = changing(world);
       const [routes, { replicaSetOf, replicaSets }] = [new Routes(view), epochReplicaSets(view)];
@@ -112,7 +112,7 @@ describe('routes during a change of members', () => {
   });
 });
 
-describe('a row with a stand-in and a bypassed member', () => {
+describe('a replica set with a stand-in and a bypassed member', () => {
   const subsetsOf = (all: readonly number[], size: number): number[][] =>
     size === 0 ? [[]] : all.flatMap((one, at) => subsetsOf(all.slice(at + 1), size - 1).map((rest) => [one, ...rest]));
 

@@ -114,7 +114,7 @@ describe('with one node', () => {
     expect(gets()).toHaveLength(2);
   });
 
-  it.for([1, 2, 3])('answers reads between writes as if each had its own request (seed %i)', async (seed) => {
+  it.for([1, 2, 3])('serves reads between writes as if each had its own request (seed %i)', async (seed) => {
     const random = seededRandom(seed);
     const model = new Map<string, number>();
     const expected: unknown[] = [];
@@ -183,7 +183,7 @@ describe('with replicas', () => {
     await cluster.stop();
   });
 
-  it.for<ConnectOptions>([{}, { hedge: true }])('answers all callers if the leader is silent: %j', async (options) => {
+  it.for<ConnectOptions>([{}, { hedge: true }])('serves all callers if the leader is silent: %j', async (options) => {
     client = await Henge.connect({ seeds: cluster.seeds, ...options });
     const [key = ''] = cluster.keysOf(['a', 'b'], 1);
     await client.set(key, 'value');

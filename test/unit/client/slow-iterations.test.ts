@@ -1,4 +1,4 @@
-/** A client whose clock jumps between the turns of its event loop, as in an app that computes. */
+/** A client whose clock jumps between the iterations of its event loop, as in an app that computes. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { takeTimeFrom } from '../../../src/client/base/timers.js';
 import { Henge } from '../../../src/index.js';

@@ -88,7 +88,7 @@ describe('a nearest read', () => {
 });
 
 describe('with hedge', () => {
-  it("a replica answers all reads of a slow leader, and the leader those that the replica can't", async () => {
+  it("a replica serves all reads of a slow leader, and the leader those that the replica can't", async () => {
     await begin({ hedge: true });
     const keys = cluster.keysOf(['a', 'b'], 400);
     const read = () => counted(Opcode.GET, async () => expect(await client.getMany(keys)).toEqual(keys));

@@ -29,7 +29,7 @@ const written = (number: number, key: string): Buffer => {
   return responseFrame({ status: Status.OK, id: 0, extras: numbered(number), value });
 };
 
-/** Answers every WATCH; `more` follows the second answer. From the `silentFrom`th on there is no answer. */
+/** Responds to every WATCH; `more` follows the second response. From the `silentFrom`th on there is no response. */
 function respondToWatches(more: readonly Buffer[], silentFrom: number): void {
   let count = 0;
   server.intercept = ({ opcode, id }) => {

@@ -215,7 +215,7 @@ describe('death', () => {
     );
   });
 
-  test('a member without a lease stays if it answers', () => {
+  test('a member without a lease stays if it responds', () => {
     expect(decided({ names: 'abc', lapsedForMs: { c: 5_000 }, probed: { b: 'fit', c: 'fit' } })).toEqual({
       kind: 'nothing',
     });

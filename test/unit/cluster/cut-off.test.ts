@@ -37,7 +37,7 @@ describe('the member that steps aside', () => {
     expect(cutOff('abcd', 'ac ad bc bd')).toBeUndefined();
   });
 
-  test('is one that answers nobody only if it also receives nothing', () => {
+  test('is one that responds to nobody only if it also receives nothing', () => {
     const among = (reports: Record<string, object>) => {
       const alive = new Map([...aliveOf('abc')].map(([name, record]) => [name, { ...record, ...reports[name] }]));
       return memberCutOff({ current: epochOf('abc'), alive, rf: 2 });

@@ -89,7 +89,7 @@ it('a copy that was given up brings no old value back when its node stands in', 
   copies.close();
 });
 
-it("a take-over does not count a receiver's answer for the old row", () => {
+it("a failover does not count a receiver's response for the old replica set", () => {
   const copies = new Copies(NAMES, 3, { workers: 1 });
   begin(copies, 4);
   copies.advance(3_000);

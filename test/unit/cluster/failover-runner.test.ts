@@ -1,4 +1,4 @@
-/** What a take-over knows of the nodes that it asks. */
+/** A failover's knowledge of the nodes that it asks. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { PeerLink } from '../../../src/cluster/worker/peers.js';
 import { Opcode, readResponse, Status } from '../../../src/protocol/index.js';
@@ -19,7 +19,7 @@ function cluster(names: readonly string[], rf: number): Copies {
   return copies;
 }
 
-/** Holds back a node's answers to PULLs, as a large store does. The result takes them, to send them later. */
+/** Holds back a node's responses to PULLs, as a large store does. The result takes them, to send them later. */
 function slowPulls({ workers, world }: CopyNode): () => () => void {
   const held: (() => void)[] = [];
   for (const { core, native } of workers) {
@@ -43,8 +43,8 @@ function slowPulls({ workers, world }: CopyNode): () => () => void {
   };
 }
 
-describe('a take-over', () => {
-  it('serves quorums as soon as a late answer comes, without waiting for all items once more', () => {
+describe('a failover', () => {
+  it('serves quorums as soon as a late response comes, without waiting for all items once more', () => {
     const copies = cluster(['a', 'b', 'c'], 3);
     const keys = Array.from({ length: 100 }, (_, index) => `key:${index}`);
     const key = keys.find((each) => copies.replicaSetOf(each).join() === '1,2,3') as string;
@@ -80,7 +80,7 @@ describe('a take-over', () => {
     expect([2, 3].map((number) => copies.node(number).count('possible-loss'))).toEqual([0, 0]);
   });
 
-  it('throws if a link delivers an answer twice, instead of counting it as that of two nodes', () => {
+  it('throws if a link delivers a response twice, instead of counting it as that of two nodes', () => {
     const copies = cluster(['a', 'b', 'c'], 3);
     const { send } = PeerLink.prototype;
     vi.spyOn(PeerLink.prototype, 'send').mockImplementation(function (this: PeerLink, frame, onResponse) {
@@ -144,7 +144,7 @@ describe('a take-over', () => {
     copies.nowMs += 6_000;
     copies.advance(100);
     expect(copies.node(2).count('possible-loss')).toBe(0);
-    // A busy machine runs the process only now and then, but the take-over must still end.
+    // A busy machine runs the process only now and then, but the failover must still end.
     for (let times = 0; times < 10; times++) {
       copies.nowMs += 900;
       copies.advance(100);

@@ -18,7 +18,7 @@ const sureIn = (epoch: number) => ({ ...EMPTY, completeIn: epoch, sureIn: epoch 
 const inSync = (epoch: number) => ({ ...sureIn(epoch), wasInSync: true });
 const SURE = { awaitedBefore: 0, lacksWrites: false };
 
-/** `history` has the voters of the epochs from 1 on. The first node of the last row leads. */
+/** `history` has the voters of the epochs from 1 on. The first node of the last replica set leads. */
 function verdictOn(history: number[][], copies: Record<number, Copy>, more: Partial<Evidence> = {}) {
   return judge({
     self: history.at(-1)?.[0] as number,
@@ -139,7 +139,7 @@ describe('the items of a copy that missed epochs', () => {
     expect(afterStops({ [C]: RESTARTED })).toMatchObject({ staleBefore: 2, isFinal: false, awaited: [B] });
   });
 
-  it('are current once the stand-in or a complete copy has answered', () => {
+  it('are current once the stand-in or a complete copy has responded', () => {
     expect(afterStops({ [B]: STAND_IN, [C]: RESTARTED })).toMatchObject({ staleBefore: 0, awaited: [] });
     expect(afterStops({ [C]: { ...STALE, completeIn: 3 } })).toMatchObject({ staleBefore: 0, awaited: [] });
   });

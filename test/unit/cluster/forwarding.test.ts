@@ -1,4 +1,4 @@
-/** When a worker opens and closes its forwarding connections, and how it answers FORWARD meanwhile. */
+/** Tests when a worker opens and closes its forwarding connections, and how it responds to FORWARD meanwhile. */
 import { expect, test } from 'vitest';
 import type { TopologyMember, WorkerEnv } from '../../../src/cluster/index.js';
 import { type Applicant, Forwarder } from '../../../src/cluster/worker/forwarder.js';
@@ -65,7 +65,7 @@ test('a node of an older release is never dialled, and the client learns why', (
   expect(responses).toEqual([[Status.NOT_READY, expect.stringContaining('upgrade it')]]);
 });
 
-test('FORWARD is answered once, when the connection stands', () => {
+test('FORWARD gets one response, when the connection stands', () => {
   const { world, forwarding, forwarder, ask, responses } = worker();
   ask('b');
   expect(responses).toEqual([]);
@@ -135,7 +135,7 @@ test.for<Partial<TopologyMember>>([{ state: 'away' }, { address: 'b:2' }])('a co
   expect(world.hungUp).toEqual([7]);
 });
 
-test('a member that has left the list gets time to answer the requests under way', () => {
+test('a member that has left the list gets time to respond to the requests under way', () => {
   const { world, forwarding, pass } = connected();
   forwarding.adopt([A]);
   pass(1_000);

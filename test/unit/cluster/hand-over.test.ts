@@ -5,7 +5,7 @@ import { Opcode, Status } from '../../../src/protocol/index.js';
 import { Copies } from '../../support/copies.js';
 import { framesOf, opcodeOf } from '../../support/frames.js';
 
-it('a slot has one leader even if the answer to its hand-over was lost and the receiver is an epoch ahead', () => {
+it('a slot has one leader even if the response to its hand-over was lost and the receiver is an epoch ahead', () => {
   const copies = new Copies(['a', 'b'], 2);
   copies.changeTo('a', 'b', 'c');
   const { arena, workers } = copies.node(3);
@@ -17,7 +17,7 @@ it('a slot has one leader even if the answer to its hand-over was lost and the r
       const isOffered = framesOf(bytes as Buffer).some((frame) => opcodeOf(frame) === Opcode.HANDOVER);
       if (!isOffered || arena.epoch() === next.epoch) return;
       arena.install(installationOf(next));
-      // The answer is still on its way.
+      // The response is still on its way.
       copies.later(() => {
         copies.cut(1, 3);
         copies.cut(2, 3);

@@ -48,13 +48,13 @@ describe('a link', () => {
     expect(health).toMatchObject({ state: 'slow', roundTripMs: 900, rtoMs: 1.27, delayMs: 900, lagMs: 3_500 });
   });
 
-  test('shows the age of an unanswered heartbeat as its round trip, and keeps its timeout', () => {
+  test('shows the age of an outstanding heartbeat as its round trip, and keeps its timeout', () => {
     expect(after([1, 1, 'stall', 'stall'])).toMatchObject({ roundTripMs: 1_000, rtoMs: after([1, 1]).rtoMs });
     expect(after([1, 1, 3_000, 3_000]).roundTripMs).toBe(3_000);
     expect(after([1, 1, 'stall', 1]).roundTripMs).toBe(1);
   });
 
-  test('lengthens seals from its first late answer, unless it is hopeless', () => {
+  test('lengthens seals from its first late response, unless it is hopeless', () => {
     expect(sealMs([after(times(8, 1))], 3_000)).toBe(15);
     expect(sealMs([after([...times(8, 1), 200])], 3_000)).toBeGreaterThan(200);
     expect(sealMs([after(times(8, 700))], 3_000)).toBe(750);

@@ -13,7 +13,7 @@ afterEach(() => copies.close());
 const workerOf = (number: number, index: number): CopyWorker => copies.node(number).workers[index] as CopyWorker;
 
 test('routine heartbeats do not wake JavaScript', () => {
-  // Not the steward, which exchanges digests.
+  // Not the maintenance worker, which exchanges digests.
   const worker = workerOf(1, 1);
   const before = worker.wakeUps;
   copies.advance(10_000);
@@ -47,7 +47,7 @@ test('a worker whose JavaScript hangs loses the links to it after five seconds',
   expect([2, 3].map((number) => copies.node(number).count('link-lost'))).toEqual([1, 1]);
 });
 
-test('a heartbeat is answered, and a malformed one is refused', () => {
+test('a heartbeat gets a response, and a malformed one is refused', () => {
   const frames: Buffer[] = [];
   const end: Stream = { other: undefined, receive: (bytes) => frames.push(bytes), end: () => {} };
   const ask = (frame: Buffer): ReturnType<typeof readResponse> => {

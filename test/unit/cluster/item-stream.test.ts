@@ -24,7 +24,7 @@ class Move {
   readonly stream: ItemStream;
   /** The records of every batch that was sent. */
   readonly batches: Buffer[] = [];
-  /** The status with which the test answers a batch in the replica's place. */
+  /** The status with which the test responds to a batch in the replica's place. */
   refusal: (batch: Buffer) => Status | undefined = () => undefined;
   /** The rest that the replica asks for after each batch. */
   restNs = 0;
@@ -121,7 +121,7 @@ test('only large items make long batches', () => {
   expect(longestKiB(100)).toBeLessThanOrEqual(64);
 });
 
-test('a stream without items ends only when the receiver has answered a frame', () => {
+test('a stream without items ends only when the receiver has responded to a frame', () => {
   const move = new Move([]);
   move.stream.pump();
   const frames = framesOf(move.nodes.leader.delivered().get(move.nodes.link) ?? NOTHING);
@@ -150,7 +150,7 @@ test.each([
   expect(Math.max(...move.queuesMs)).toBeLessThan(30);
 });
 
-test("a take-over's items cross a long link in two round trips, in however many batches", () => {
+test("a failover's items cross a long link in two round trips, in however many batches", () => {
   const move = Object.assign(new Move(many(300, 900), { ...URGENT_SPEED, ...SHORT }), { roundTripMs: 200 });
   expect([move.run(410).end, move.batches.length]).toEqual(['done', 300]);
 });
@@ -163,7 +163,7 @@ test('after BUSY the later batches come again too, since a floor in the repeated
   expect([move.end, move.stream.items, move.stream.records]).toEqual(['done', 9, 5]);
 });
 
-test('a long stream survives any number of BUSY answers as long as it gets on', () => {
+test('a long stream survives any number of BUSY responses as long as it gets on', () => {
   const move = new Move(many(60, 600), { ...SHORT, window: 1 });
   const attemptsOf = (batch: Buffer) => move.batches.filter((one) => one.equals(batch)).length;
   move.refusal = (batch) => (attemptsOf(batch) < 4 ? Status.BUSY : undefined);

@@ -172,7 +172,7 @@ describe('a plan', () => {
     expect(planSwaps(view, loads, ON_REQUEST)).toMatchObject({ verdict: 'no-gain', before: { peak: 2 } });
   });
 
-  test('swaps no slot whose replica answers as many reads as its leader', () => {
+  test('swaps no slot whose replica serves as many reads as its leader', () => {
     const cluster = new Cluster(6);
     const reads = [...cluster.loads(UNEVEN).values()].flatMap(({ slots }) => slots);
     const loads = [...cluster.loads(UNEVEN)].map(

@@ -60,7 +60,7 @@ test('a node whose name another process holds takes no writes, and ends if that 
   expect(misplaced).toHaveLength(1);
 });
 
-test('a node has no lease while the registry does not answer', () => {
+test('a node has no lease while the registry does not respond', () => {
   let nowMs = 1_000;
   const env: Partial<ControlEnv> = {
     monoMs: () => nowMs,
@@ -84,7 +84,7 @@ test('a node has no lease while the registry does not answer', () => {
   expect(member.hasLease).toBe(false);
 });
 
-test('an answer that arrives after its lease has ended does not count for the next lease', () => {
+test('a response that arrives after its lease has ended does not count for the next lease', () => {
   let nowMs = 1_000;
   let beat = 0;
   let leases = 0;
@@ -122,7 +122,7 @@ test('an answer that arrives after its lease has ended does not count for the ne
   const [second] = holds.splice(0);
   expect(second).toMatchObject({ lease: 2, key: 'alive/a' });
 
-  // The registry may have taken a record although no answer came. So the next one is told, even if it is the same as
+  // The registry may have taken a record although no response came. So the next one is told, even if it is the same as
   // the one before.
   second?.respond(true);
   member.report({ ...NO_REPORT, epoch: 2 });

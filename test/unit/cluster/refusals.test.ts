@@ -116,7 +116,7 @@ test('in a cluster that fences, a killed node keeps its lease for the whole time
   });
 });
 
-test('a node of a release that cannot answer a suspicion keeps its lease for the whole time', () => {
+test('a node of a release that cannot respond to a suspicion keeps its lease for the whole time', () => {
   const world = settled({ nodes: 3, seed: 1 });
   const { lease = 0, value } = world.read('alive/n2') ?? {};
   const { rebuttals, ...released } = value as { readonly rebuttals: number; readonly incarnation: string };

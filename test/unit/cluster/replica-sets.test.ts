@@ -1,5 +1,6 @@
 /**
- * What nodes derive from the rows of an epoch: the leader of each slot, what a change does to it, and each node's part.
+ * The facts that nodes derive from the replica sets of an epoch: the leader of each slot, what a change does to it, and
+ * each node's part.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -60,7 +61,7 @@ function viewOf(all: readonly Part[], rf: number, change?: { readonly isCancelle
   return withTables({ epoch: 3, rf, members, ...(change && { next, ...change }) }, SLOTS_FEW);
 }
 
-/** Node numbers and entries of every slot. */
+/** Node numbers and role bits of every slot. */
 const replicasOf = ({ replicaSetOf, replicaSets, roles }: EpochReplicaSets): (readonly [number, number])[][] =>
   [...replicaSetOf].map((setIndex) =>
     [...replicaSets.subarray(setIndex * REPLICAS_MAX, (setIndex + 1) * REPLICAS_MAX)].flatMap((number, rank) =>
@@ -71,7 +72,7 @@ const replicasOf = ({ replicaSetOf, replicaSets, roles }: EpochReplicaSets): (re
 const leaderIn = ([first]: readonly (readonly [number, number])[]): number =>
   first === undefined || roleOf(first[1]) === ReplicaRole.AWAY ? 0 : first[0];
 
-describe('the rows of an epoch', () => {
+describe('the replica sets of an epoch', () => {
   it('name the final leader of each changing slot, and count the slot once, for the node that gives it away', () => {
     fc.assert(
       fc.property(parts, fc.integer({ min: 1, max: 3 }), fc.boolean(), (all, rf, isCancelled) => {

@@ -37,7 +37,7 @@ test('a table that was made ahead is used only for the same list', () => {
   expect(other.nextTable).toEqual(founding('abce').table);
 });
 
-test('a member that died for good is in no row of either table', () => {
+test('a member that died for good is in no replica set of either table', () => {
   const { table, nextTable } = topologyAfter(founding('abcd'), epochOf('abcd', { next: listOf('abce'), gone: ['a'] }));
   for (const one of [table, nextTable]) expect(readTable(one as typeof table)).not.toContain('a'.charCodeAt(0));
 });
@@ -60,7 +60,7 @@ test('another weight or zone makes another table', () => {
   expect(nextTable?.id).not.toBe(table.id);
 });
 
-test('the tables depend only on the epoch, and every row has a member that is not away', () => {
+test('the tables depend only on the epoch, and every replica set has a member that is not away', () => {
   const names = 'abcdefghijkl';
   const absent = fc.subarray([...names], { minLength: 0, maxLength: names.length - 1 });
   fc.assert(

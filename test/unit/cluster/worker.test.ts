@@ -13,7 +13,7 @@ const ALL = 2;
 const DEGRADED = 3;
 /** The flags of a slot whose new leader could not ask enough other copies. */
 const DOUBT = SlotFlag.POSSIBLE_LOSS | SlotFlag.MERGING;
-/** Longer than a take-over waits for silent nodes (a second), and than two ticks of the steward. */
+/** Longer than a failover waits for silent nodes (a second), and than two ticks of the maintenance worker. */
 const FAILOVER_MS = 1_500;
 const LEASE_MS = 3_000;
 
@@ -146,7 +146,7 @@ describe('a node that is lost', () => {
     expect(flagged(copies, 2, SlotFlag.POSSIBLE_LOSS)).toBe(0);
   });
 
-  it('is waited for if the only other copy of an acknowledged write left the row earlier', () => {
+  it('is waited for if the only other copy of an acknowledged write left the replica set earlier', () => {
     const copies = cluster(['a', 'b', 'c', 'd'], 3, { onPartition: 'fence' });
     const key = keyLedBy(copies, 1);
     const [, successor, third] = copies.replicaSetOf(key) as [number, number, number];
@@ -318,7 +318,7 @@ describe('a node that returns', () => {
     copies.advance(FAILOVER_MS);
     expect(copies.get(key, { at: 2, level: QUORUM })).toBe('acknowledged');
     expect(copies.set(key, 'after it', { at: 2, level: QUORUM })).toBe(Status.OK);
-    // The answers count only for this leadership, and not for the next one.
+    // The responses count only for this leadership, and not for the next one.
     copies.change({ 1: 'in', 3: 'in' });
     copies.advance(FAILOVER_MS);
     copies.cut(1, 2);
@@ -345,7 +345,7 @@ describe('a node that returns', () => {
 });
 
 describe('background work', () => {
-  it('is continued by another worker when the steward ends', () => {
+  it('is continued by another worker when the maintenance worker ends', () => {
     const copies = cluster(['a', 'b'], 2);
     for (const key of keys(200)) copies.set(key, key);
     copies.cut(1, 2);

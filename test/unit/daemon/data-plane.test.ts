@@ -109,7 +109,7 @@ function serve({ clientsMax = 10, workers = 1, farewellMs = 5_000, onResponses =
   return { natives, port, drain };
 }
 
-/** A client's end of a connection, and the answers that arrive there. */
+/** A client's end of a connection, and the responses that arrive there. */
 class Client {
   readonly socket: Socket;
   readonly responses: ResponseFrame[] = [];
@@ -154,7 +154,7 @@ describe.each(['epoll', 'io_uring'] as const)('with %s', (kind) => {
     expect(responses[2]?.value.toString()).toBe('Lagos');
   });
 
-  it('answers while JavaScript is busy', async () => {
+  it('responds while JavaScript is busy', async () => {
     const { port } = serve();
     const hasResponse = new Int32Array(new SharedArrayBuffer(4));
     const client = new Worker(
@@ -173,7 +173,7 @@ describe.each(['epoll', 'io_uring'] as const)('with %s', (kind) => {
     cleanUps.push(() => client.terminate());
     await once(client, 'message');
     client.postMessage('ask');
-    // Blocks this thread until the client has its answer.
+    // Blocks this thread until the client has its response.
     expect(Atomics.wait(hasResponse, 0, 0, 5_000)).not.toBe('timed-out');
   });
 
@@ -217,7 +217,7 @@ describe.each(['epoll', 'io_uring'] as const)('with %s', (kind) => {
     expect(natives[0]?.connections()).toMatchObject({ clients: 1, refused: 1 });
   });
 
-  it('drops a client at once that closed its end and then resets, even if it has unsent answers', async () => {
+  it('drops a client at once that closed its end and then resets, even if it has unsent responses', async () => {
     const { port, natives } = serve();
     const client = new Client(port);
     const large = { opcode: Opcode.SET, id: 3, extras: Buffer.alloc(8), key: Buffer.from('city:3') };

@@ -18,7 +18,7 @@ const SERVING: NodeFacts = {
 };
 const reasons = (facts: Partial<NodeFacts>) => examine({ ...SERVING, ...facts }).reasons.map(({ code }) => code);
 
-test('a member serves if it leads slots, has a lease, and its workers answer', () => {
+test('a member serves if it leads slots, has a lease, and its workers respond', () => {
   expect(examine(SERVING)).toEqual({ reasons: [], warnings: [], isCoordinator: true });
 });
 

@@ -37,7 +37,7 @@ test('a busy server gives away what it has beyond its share, unless that is litt
   expect([surplus(1, 20, 0), surplus(1, 11, 9), surplus(1, 1, 0), surplus(0.1, 20, 0)]).toEqual([10, 0, 0, 0]);
 });
 
-test('calls from different ticks of one turn start in the same tick', async () => {
+test('calls from different ticks of one event-loop iteration start in the same tick', async () => {
   const calls = new Calls(new Budget(64));
   let started = 0;
   const call = (): Promise<number> => {

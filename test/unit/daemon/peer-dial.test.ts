@@ -40,7 +40,7 @@ const TOPOLOGY: TopologyView = {
   table: { id: '', rows: '' },
 };
 
-/** The listening side of a node, which answers over a socket. */
+/** The listening side of a node, which responds over a socket. */
 class Listener {
   readonly greeted: number[] = [];
   readonly #server: Server;
@@ -153,7 +153,7 @@ describe('a connection between nodes', () => {
     expect(listener.greeted).toEqual([9]);
   });
 
-  it('is not opened if another node answers than the expected one', async () => {
+  it('is not opened if a node other than the expected one responds', async () => {
     const { address } = await listen(SECRET);
     await expect(dial(address, { number: 7 })).rejects.toThrow('this is node 2, not 7');
   });
@@ -189,7 +189,7 @@ describe('a connection between nodes', () => {
     socket.destroy();
   });
 
-  it('is given up if there is no answer', async () => {
+  it('is given up if there is no response', async () => {
     const silent = createServer(() => {});
     await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
     opened.push(silent);

@@ -1,5 +1,5 @@
 /**
- * The decisions of the chart's preStop hook, in virtual time, with scripted answers of the API server and of `henge`.
+ * The decisions of the chart's preStop hook, in virtual time, with scripted responses of the API server and of `henge`.
  * helm-rollout.test.ts runs it with the real ones.
  */
 import { readFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ const SPARED = { mayStop: true, code: 'spared', staying: ['henge-0'] };
 const waits = (code: string) => ({ mayStop: false, code, reason: code, staying: ['henge-0'] });
 const scale = (replicas: number) => ({ spec: { replicas } });
 
-/** Each list has the answers in their order, and its last one repeats. */
+/** Each list has the responses in their order, and its last one repeats. */
 interface Script {
   /** The StatefulSet, or an HTTP status. */
   readonly api: readonly (object | number)[];

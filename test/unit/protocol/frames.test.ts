@@ -59,7 +59,7 @@ describe('frames', () => {
     expect(() => readResponse(reply, 0)).toThrow(RangeError);
   });
 
-  it('a hello begins with HNGE, and its answer has the limits', () => {
+  it('a hello begins with HNGE, and its response has the limits', () => {
     expect(helloExtras(Role.CLIENT).toString('latin1').slice(0, 4)).toBe('HNGE');
     const extras = Buffer.from('0100070002000000000010000a000000', 'hex');
     expect(readHelloResponse(extras)).toEqual({

@@ -23,7 +23,7 @@ const version = fc.integer({ min: 1, max: 6 });
 const features = fc.integer({ min: 0, max: 0xffff_ffff });
 const offer = fc.record({ versionMax: version, versionMin: version, features });
 
-/** The client's side of a handshake with a node that answers so. */
+/** The client's side of a handshake with a node that gives this response. */
 function welcomeBy(agreement: Agreement) {
   const steps = introduce({
     role: Role.CLIENT,
@@ -46,7 +46,7 @@ describe('negotiation', () => {
     });
   });
 
-  it('a hello and its answer are read as they were written', () => {
+  it('a hello and its response are read as they were written', () => {
     forAll(offer, (offered) => {
       expect(readHello(helloExtras(Role.PEER, offered))).toEqual({ ...offered, role: Role.PEER });
       const response = { ...LIMITS, version: offered.versionMax, features: offered.features };
@@ -54,7 +54,7 @@ describe('negotiation', () => {
     });
   });
 
-  it("an answer has the cluster's id only if that feature was agreed", () => {
+  it("a response has the cluster's id only if that feature was agreed", () => {
     const clusterId = '0123456789abcdef';
     forAll(features, (agreed) => {
       const response = readHelloResponse(helloResponseExtras({ ...LIMITS, version: 1, features: agreed, clusterId }));
@@ -62,7 +62,7 @@ describe('negotiation', () => {
     });
   });
 
-  it('a hello without features gets version 1 and an answer of 16 bytes', () => {
+  it('a hello without features gets version 1 and a response of 16 bytes', () => {
     const hello = readHello(Buffer.from('484e47450101000000000000', 'hex'));
     const agreement = hello && negotiate(hello);
     expect(agreement).toEqual({ version: 1, features: 0 });

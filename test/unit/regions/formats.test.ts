@@ -18,7 +18,7 @@ const listOf = (all: readonly { kind: number; bytes: Buffer }[]) =>
   Buffer.concat(all.map((one) => recordOf(one.kind, one.bytes)));
 
 describe('the formats of the log', () => {
-  test('entries and batches are read as they were written', () => {
+  test('log records and batches are read as they were written', () => {
     forAll(records, fc.maxSafeNat(), id, id, (all, number, own, previous) => {
       const batch = { number, id: own, previous, records: listOf(all) };
       expect(batchIn(encodeBatch(batch))).toEqual(batch);
@@ -26,7 +26,7 @@ describe('the formats of the log', () => {
     });
   });
 
-  test('a list that is cut within an entry, or has an unknown kind, ends with a gap', () => {
+  test('a list that is cut within a log record, or has an unknown kind, ends with a gap', () => {
     forAll(records, bytes, fc.nat(), (all, last, cut) => {
       const record = recordOf(NoteKind.CHANGE, last);
       for (const end of [record.subarray(0, 1 + (cut % (record.length - 1))), recordOf(NoteKind.GAP + 1, last)]) {

@@ -30,13 +30,13 @@ export const arbitraryMembers: fc.Arbitrary<RingMember[]> = fc.uniqueArray(
   { minLength: 1, maxLength: 8, selector: ({ name }) => name },
 );
 
-/** The names in a slot's row, its leader first. */
+/** The names in a slot's replica set, its leader first. */
 export function replicaSetOf({ rf, members, rows }: SlotTable, slot: number): string[] {
   const row = rows.subarray(slot * rf, (slot + 1) * rf);
   return [...row].filter((member) => member !== NO_NODE).map((member) => members[member] ?? `no member ${member}`);
 }
 
-/** All rows of a table, by name. */
+/** All replica sets of a table, by name. */
 export function replicaSetsOf(table: SlotTable): string[][] {
   return Array.from({ length: SLOTS }, (_, slot) => replicaSetOf(table, slot));
 }

@@ -1,6 +1,6 @@
 /**
- * The rows of an epoch: how members that are away, stand-ins and returning members change the slot table's rows, and
- * what a change of members adds.
+ * The replica sets of an epoch: how members that are away, stand-ins and returning members change the slot table's
+ * rows, and what a change of members adds.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -34,7 +34,7 @@ interface Replica {
   readonly roleBits: number;
 }
 
-/** The names and entries of every row. */
+/** The replicas of every replica set, with their names and roles. */
 function replicaSetsOf(base: readonly RingMember[], rf: number, situation: Situation = {}): Replica[][] {
   const { away = [], returning = [], next, isCancelled } = situation;
   const joining = (next ?? []).filter(({ name }) => !base.some((member) => member.name === name));
@@ -62,7 +62,7 @@ function replicaSetsOf(base: readonly RingMember[], rf: number, situation: Situa
 const namesIn = (replicaSet: readonly Replica[], ...roles: readonly ReplicaRole[]): string[] =>
   replicaSet.filter(({ roleBits }) => roles.includes(roleOf(roleBits))).map(({ name }) => name);
 
-describe('the rows of an epoch', () => {
+describe('the replica sets of an epoch', () => {
   it('are the slot table when nobody is away', () => {
     const members = equalMembers(5);
     const table = buildSlotTable(members, 3, { slots: SLOTS_FEW });
@@ -138,8 +138,8 @@ describe('the rows of an epoch', () => {
   });
 });
 
-describe('rows of a change', () => {
-  it('begin with the old row, add the new members, and name the former and the next leader', () => {
+describe('replica sets of a change', () => {
+  it('begin with the old replica set, add the new members, and name the former and the next leader', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 2, max: 9 }),

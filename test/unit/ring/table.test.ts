@@ -66,7 +66,7 @@ describe('a slot table', () => {
     expect(table.rows).not.toContain(NO_NODE);
   });
 
-  it('has rows of distinct members, as many as there are up to RF', () => {
+  it('has replica sets of distinct members, as many as there are up to RF', () => {
     fc.assert(
       fc.property(arbitraryMembers, arbitraryRf, (members, rf) => {
         const rows = replicaSetsOf(buildSlotTable(members, rf));
@@ -76,7 +76,7 @@ describe('a slot table', () => {
     );
   });
 
-  it('says "none" at the end of a row when there are fewer members than copies', () => {
+  it('says "none" at the end of a replica set when there are fewer members than copies', () => {
     const table = buildSlotTable(equalMembers(2), 3);
     const row = [...table.rows.subarray(0, 3)];
     expect(row.slice(0, 2).sort()).toEqual([0, 1]);
@@ -88,7 +88,7 @@ describe('a slot table', () => {
     expect(new Set(table.rows)).toEqual(new Set([NO_NODE]));
   });
 
-  it('spreads each row over as many zones as it can', () => {
+  it('spreads each replica set over as many zones as it can', () => {
     fc.assert(
       fc.property(arbitraryMembers, arbitraryRf, (members, rf) => {
         const zoneCount = new Set(members.map(({ zone }) => zone)).size;
@@ -141,7 +141,7 @@ describe('if no member reaches its bound', () => {
     );
   });
 
-  it("each slot's row is the first distinct members of a walk clockwise", () => {
+  it("each slot's replica set is the first distinct members of a walk clockwise", () => {
     const members = equalMembers(6);
     const { positions, owners } = pointsOf(sortMembers(members));
     const walkFrom = (position: number) => {

@@ -10,7 +10,7 @@ test.each([
   ['a member joins', { a: 'in', b: 'in', c: 'in' }, 1],
   ['a member leaves', { a: 'in' }, 2],
   ['a member fails over', { a: 'in', b: 'away' }, 2],
-])('the answers fit their topology if %s meanwhile', async (_, after, rounds) => {
+])('the responses fit their topology if %s meanwhile', async (_, after, rounds) => {
   let topology = topologyOf({ a: 'in', b: 'in' });
   const asked: object[] = [];
   const [shown, response] = await askMembers(

@@ -148,7 +148,7 @@ it('a possible loss says which calls wait, for whom, and how to end the wait', (
   });
 });
 
-it('a possible loss counts the slots of a take-over, which alone is no warning', () => {
+it('a possible loss counts the slots of a failover, which alone is no warning', () => {
   const textsOf = (possibleLossSlots: number): string =>
     assessed({ a: { possibleLossSlots, takingOverSlots: 4 }, b: {} })
       .findings.map(({ text }) => text)

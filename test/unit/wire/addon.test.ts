@@ -101,7 +101,7 @@ describe('the addon', () => {
     expect(() => addon.attach('package.json')).toThrow(expect.objectContaining({ code: 'NOT_AN_ARENA' }));
   });
 
-  it('answers a connection whose bytes are carried by hand', () => {
+  it('serves a connection whose bytes are carried by hand', () => {
     const desk = new Desk(openWorker(openArena()));
     expect(readResponse(desk.ask(set('city:3', 'Lagos')), 0).status).toBe(Status.OK);
     expect(readResponse(desk.ask(get('city:3')), 0).value.toString()).toBe('Lagos');
@@ -145,7 +145,7 @@ describe('the addon', () => {
     expect(desk.worker.takeNews()?.ended).toMatchObject([{ connection: desk.connection, isLink: false }]);
   });
 
-  it('refuses a wrong number of rows, and unknown roles', () => {
+  it('refuses a wrong number of replica sets, and unknown roles', () => {
     const arena = openArena();
     expect(() => arena.install({ ...leading(2), replicaSets: new Uint16Array(3) })).toThrow(
       /rows has 15 entries, not 3/,

@@ -39,7 +39,7 @@ const probe = () => requestFrame({ opcode: Opcode.PROBE, id: 1 });
 afterEach(closeNodes);
 
 describe('a link', () => {
-  it("carries a write to the replica, and its acknowledgement leads to the client's answer", () => {
+  it("carries a write to the replica, and its acknowledgement leads to the client's response", () => {
     const { leader, copy, link, inbound } = joined();
     const client = leader.greeted(Role.CLIENT);
     const sent = leader.receive(client, set(2, QUORUM));
@@ -52,7 +52,7 @@ describe('a link', () => {
     expect(readResponse(responses.get(client) ?? NOTHING, 0)).toMatchObject({ id: 2, status: Status.OK });
   });
 
-  it('refuses a frame above the own limit if its answer could grow with it', () => {
+  it('refuses a frame above the own limit if its response could grow with it', () => {
     const { copy, inbound } = joined();
     const responses = copy.receive(inbound, requestFrame({ opcode: Opcode.USED, id: 2, value: Buffer.alloc(2 ** 20) }));
     const response = readResponse(responses.get(inbound) ?? NOTHING, 0);
@@ -60,7 +60,7 @@ describe('a link', () => {
     expect(response?.value.toString()).toMatch(/^Only a frame with items/);
   });
 
-  it("carries frames between the JavaScript of two nodes, with the sender's number, and their answers", () => {
+  it("carries frames between the JavaScript of two nodes, with the sender's number, and their responses", () => {
     const { leader, copy, link, inbound } = joined();
     const id = leader.worker.request(link, probe());
     copy.receive(inbound, leader.delivered().get(link) ?? NOTHING);

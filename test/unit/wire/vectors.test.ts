@@ -52,14 +52,14 @@ describe('golden requests', () => {
   });
 });
 
-describe('golden answers', () => {
+describe('golden responses', () => {
   it.each(vectors<ResponseVector>('responses'))('$name: $meaning', ({ name: _, meaning: __, hex, ...fields }) => {
     const frame = { ...fields, extras: bytes(fields.extras), value: bytes(fields.value) };
     expect(responseFrame(frame).toString('hex')).toBe(hex);
     expect(readResponse(bytes(hex), 0)).toEqual(frame);
   });
 
-  it('a hello is answered with version, node number, epoch and limits', () => {
+  it('the response to a hello has version, node number, epoch and limits', () => {
     const response = vectors<ResponseVector>('responses').find(({ name }) => name === 'hello-answer');
     expect(readHelloResponse(bytes(response?.extras ?? ''))).toEqual({
       version: 1,

@@ -1,8 +1,8 @@
 /**
  * Writes that Redis confirms with `WAIT 1`, as a group commit.
  *
- * WAIT covers all earlier writes of its connection, and blocks the later commands. So the writes of one turn of the
- * event loop share one WAIT in their pipeline, and the next turn takes another connection.
+ * WAIT covers all earlier writes of its connection, and blocks the later commands. So the writes of one iteration of
+ * the event loop share one WAIT in their pipeline, and the next iteration takes another connection.
  */
 
 export interface Waiting {

@@ -1,4 +1,4 @@
-/** Answers when the background work of earlier requests is done. Next hands that work to this hook of platforms. */
+/** Responds when the background work of earlier requests is done. Next hands that work to this hook of platforms. */
 const pending = new Set();
 
 function waitUntil(promise) {
