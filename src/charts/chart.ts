@@ -53,7 +53,7 @@ const SIZES = { step: 1_024, units: ['B', 'KiB', 'MiB', 'GiB', 'TiB'] };
 export function quantity(value: number, unit: string): string {
   if (!Number.isFinite(value)) return '–';
   const ladder = [TIMES, SIZES].find(({ units }) => units.includes(unit));
-  // Seconds are places on a time axis, which reads best in one unit.
+  // Seconds are positions on a time axis, which reads best in one unit.
   if (ladder === undefined || value === 0 || unit === 's') return `${digits(value)} ${unit}`.trim();
   const given = ladder.units.indexOf(unit);
   const wanted = given + Math.floor(Math.log(Math.abs(value)) / Math.log(ladder.step) + 1e-9);

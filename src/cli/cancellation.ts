@@ -9,7 +9,7 @@ export type MemberCommand = Extract<OperatorCommand, { readonly member: string }
 
 const nodeOf = ({ nodes }: RebalanceStatus, member: string) => nodes.find(({ name }) => name === member);
 
-/** `accepted` is the answer to the command. `latest` may come from a node that has not heard of the command yet. */
+/** `accepted` is the response to the command. `latest` may come from a node that has not heard of the command yet. */
 export function whyCancelled(
   command: MemberCommand,
   accepted: RebalanceStatus,

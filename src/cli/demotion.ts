@@ -76,13 +76,13 @@ async function waitUntilDone(
     }
     await sleep(POLL_MS);
     const latest = await look(cluster, member);
-    // Another node may answer, which has yet to hear of the request.
+    // Another node may respond, which has yet to hear of the request.
     if (latest !== undefined && latest.counter >= accepted.counter) status = latest;
   }
   return status;
 }
 
-/** Undefined if no node answers at the moment. @throws Failure if the member has left */
+/** Undefined if no node responds at the moment. @throws Failure if the member has left */
 function look(cluster: Henge, member: string): Promise<DemotionStatus | undefined> {
   return tellCluster<DemotionStatus>(cluster, { kind: 'demotion', member }).catch(({ message }: Error) => {
     if (message.includes('there is no member')) throw new Failure(`${member} has left the cluster meanwhile`);

@@ -207,7 +207,7 @@ async function examineMachine(file: string | undefined): Promise<Finding[]> {
   }
 }
 
-/** A primary process answers from its memory. One that hangs must not hold up the command. */
+/** A primary process responds from its memory. One that hangs must not hold up the command. */
 const PROGRESS_MS_MAX = 1_000;
 /** Every full cache evicts. A hit ratio below this suggests that items are evicted before they are read again. */
 const HIT_RATIO_LOW = 0.5;
@@ -280,7 +280,7 @@ const forwardedFinding = (name: string, seed: string, refusal: string | undefine
 
 /** Nobody sees the result of a change that no command waited for, such as that of --drain-on-stop. */
 async function examineLastChange(cluster: Henge): Promise<Finding[]> {
-  // Nodes that do not answer have findings of their own.
+  // Nodes that do not respond have findings of their own.
   const status = await tellCluster(cluster, { kind: 'progress' }, PROGRESS_MS_MAX).catch(() => undefined);
   const remedy = 'If the cache is not meant to be full, add a node or --memory.';
   return status?.state === 'idle' ? droppedLines(status).map((text) => ({ level: 'warning', text, remedy })) : [];

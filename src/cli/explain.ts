@@ -1,4 +1,4 @@
-/** `henge explain`: a key's value and its copies, or why it is missing. A missing key is an answer, not a failure. */
+/** `henge explain`: a key's value and its copies, or why it is missing. A missing key is a result, not a failure. */
 import type { Command } from 'commander';
 import type { Explanation } from '../client/index.js';
 import { explanationLines } from '../formats/explanation.js';

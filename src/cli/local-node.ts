@@ -72,7 +72,7 @@ async function memberAddresses(config: Config): Promise<string[]> {
     const registry = await openRegistry(config.registry, Certificates.of(config, silentLog()));
     return (await membersIn(registry).finally(() => registry.close())).map(({ address }) => address);
   } catch {
-    // The command reports that this machine's node does not answer, and `henge doctor` examines the registry.
+    // The command reports that this machine's node does not respond, and `henge doctor` examines the registry.
     return [];
   }
 }

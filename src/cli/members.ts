@@ -40,7 +40,7 @@ interface Options extends ClusterOptions {
 
 interface Goal {
   readonly isOver: (topology: Topology) => boolean;
-  /** The commands, each with the cluster's answer. */
+  /** The commands, each with the cluster's response. */
   readonly accepted: ReadonlyMap<MemberCommand, RebalanceStatus>;
 }
 
@@ -173,7 +173,7 @@ async function droppedSince(
 ): Promise<string[]> {
   const [after, progress] = await Promise.all([
     evictionsOf(cluster, members),
-    // The change is done, whether or not a node answers this.
+    // The change is done, whether or not a node responds to this.
     tellCluster(cluster, { kind: 'progress' }).catch(() => undefined),
   ]);
   const counts = members.flatMap(({ name }) => {

@@ -7,16 +7,16 @@ import type { OperatorCommand, QuotaCommand, RebalanceStatus, RegionCommand, Top
 import type { Leaders } from '../ring/index.js';
 import { Failure } from './command.js';
 
-/** Deadline of a command. A change of the cluster may need several writes to the registry before it is answered. */
+/** Deadline of a command. A change of the cluster may need several writes to the registry before the response. */
 const COMMAND_MS_MAX = 10_000;
 const NAMES_SHOWN_MAX = 5;
-/** The answer of a node whose release lacks the command. */
+/** The response of a node whose release lacks the command. */
 export const UNKNOWN = 'unknown command for operators';
 
 /**
  * Sends a command to one node after the other until one runs it. A node whose primary process is gone refuses every
- * command; otherwise all nodes refuse for the same reason. Resolves to the answer (cluster/operator.ts).
- * @throws Failure when no node answers, or all refuse
+ * command; otherwise all nodes refuse for the same reason. Resolves to the response (cluster/operator.ts).
+ * @throws Failure when no node responds, or all refuse
  */
 export async function tellCluster<PeerResponse = RebalanceStatus>(
   cluster: Pick<Henge, 'topology' | 'operate'>,

@@ -1,5 +1,5 @@
 /**
- * `henge prepare-stop`: waits until the cluster can spare a node, and reserves the turn to stop for it. The node
+ * `henge prepare-stop`: waits until the cluster can spare a node, and reserves the stop permit for it. The node
  * decides (cluster/control/stop-permit.ts); this asks it again and again. Stopping is left to the service manager.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -69,7 +69,7 @@ async function prepare(cluster: Henge, node: string, options: Options): Promise<
   }
   if (options.json || verdict.mayStop) {
     const staying = options.json ? await stayingMembers(cluster, options) : [];
-    // A node that has its turn may stop, also if nobody answers any more.
+    // A node that has its permit may stop, also if nobody responds any more.
     const topology = verdict.mayStop ? await topologyOf(cluster).catch(() => undefined) : undefined;
     const warnings = topology === undefined ? [] : stopWarnings(topology, node);
     if (!options.quiet && !options.json) printWarnings(warnings);
@@ -80,7 +80,7 @@ async function prepare(cluster: Henge, node: string, options: Options): Promise<
 
 async function cancel(cluster: Henge, node: string, options: Options): Promise<void> {
   await tell(cluster, { node, action: 'cancel' }, options).catch((error: Error) => {
-    // An old node has no turn to give back.
+    // An old node has no permit to give back.
     if (error.message !== UNKNOWN) throw error;
   });
   printResult(options, { node, mayStop: false }, `${node} does not hold the turn to stop`);
@@ -103,7 +103,7 @@ async function ask(cluster: Henge, node: string, options: Options): Promise<Verd
   }
 }
 
-/** The node that is asked may be the one whose turn it is to stop. */
+/** The node that is asked may be the one that holds the stop permit. */
 const topologyOf = (cluster: Henge): Promise<Topology> => cluster.topology().catch(() => cluster.topology());
 
 /** A node that waits to join is not in the topology, but it may be the seed. */

@@ -8,7 +8,7 @@ const RESPONSE_MS_MAX = 5_000;
 /** Commands listed for one reason. */
 const COMMANDS_MAX = 10;
 
-/** Leaves out the nodes that do not answer. */
+/** Leaves out the nodes that do not respond. */
 export async function examineRefusals(cluster: Henge, nodes: readonly string[]) {
   const responses = await Promise.allSettled(nodes.map((name) => ask(cluster, name)));
   const rows = sumRefusals(responses.flatMap((response) => (response.status === 'fulfilled' ? [response.value] : [])));

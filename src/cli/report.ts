@@ -24,7 +24,7 @@ import type { LinkFigures } from '../status/reports.js';
 import type { NodeUsage } from '../usage/report.js';
 import { tellCluster } from './operator.js';
 
-/** What a node tells of itself, with the values that stand for a node that does not answer. */
+/** A node's report of itself, with the values that stand for a node that does not respond. */
 const SILENT = {
   version: '',
   commit: '',
@@ -63,7 +63,7 @@ const SILENT = {
   links: [] as readonly LinkFigures[],
   /** Slots that the node leads, and that may have lost acknowledged writes. */
   possibleLossSlots: 0,
-  /** Slots among them whose older items are misses until other nodes have answered. */
+  /** Slots among them whose older items are misses until other nodes have responded. */
   hiddenSlots: 0,
   /** Slots among them in which calls at `quorum` or `all` wait if they need a key's old value. */
   awaitingSlots: 0,
@@ -74,7 +74,7 @@ const SILENT = {
 };
 
 export interface NodeReport extends Readonly<typeof SILENT>, Pick<Member, 'name' | 'address' | 'zone' | 'weight'> {
-  /** The member's state in the topology, or `unreachable` if it should be in and did not answer. */
+  /** The member's state in the topology, or `unreachable` if it should be in and did not respond. */
   readonly state: string;
   readonly isAnswering: boolean;
   /** Slots that the node leads. */
@@ -136,7 +136,7 @@ async function assessMembers(cluster: Henge, topology: Topology): Promise<Assess
   return { epoch, rf, nodes, ...assessment, findings, rebalance, ...(regions && { regions }) };
 }
 
-/** A node that has just answered needs one more round trip. */
+/** A node that has just responded needs one more round trip. */
 const TAG_MS_MAX = 2_000;
 
 /** STATS are for every user, and so have no part of a key. The finding stands without the tag if that is refused. */
@@ -148,10 +148,10 @@ async function withTag(cluster: Henge, finding: ClusterFinding): Promise<Cluster
   return largestTag === undefined ? finding : { ...finding, cause: largestTagText(largestTag) };
 }
 
-/** The primary process answers from its memory. One that hangs must not hold up the command. */
+/** The primary process responds from its memory. One that hangs must not hold up the command. */
 const REGIONS_MS_MAX = 2_000;
 
-/** Takes the answer with the newest report, since a node that is cut off has an old one. Older releases refuse. */
+/** Takes the response with the newest report, since a node that is cut off has an old one. Older releases refuse. */
 async function readRegions(cluster: Henge, { members }: Topology): Promise<RegionsStatus | undefined> {
   const present = members.filter(({ state }) => state !== 'away');
   const responses = await Promise.allSettled(
@@ -166,7 +166,7 @@ async function readRegions(cluster: Henge, { members }: Topology): Promise<Regio
 function readNodes(cluster: Henge, topology: Topology) {
   const slots = slotsLed(leadersOf(topology), topology.members.length);
   const nodes = withoutBypass(topology).members.map(async (member, index) => {
-    // A node that does not answer is a finding here, and not an error.
+    // A node that does not respond is a finding here, and not an error.
     let why: string | undefined;
     const stats = await responseOf(member, cluster.stats(member.name)).catch(({ cause }) => {
       if (cause instanceof Error) why = cause.message;

@@ -32,7 +32,7 @@ async function ring(options: ClusterOptions): Promise<void> {
 
 const BAR_COLUMNS_MAX = 48;
 const STRIP_COLUMNS_MAX = 64;
-/** Columns of a line besides the name and the bar: slots, share, target, and the gaps between all of them. */
+/** Columns of a line besides the name and the bar: slots, share, target, and the spaces between all of them. */
 const FIGURES_COLUMNS = 6 + 7 + 7 + 4 * 2;
 /** Marks of nodes in the strip, so that it can be read without colours too. */
 const MARKS = ['█', '▓', '▒', '░'];

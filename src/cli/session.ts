@@ -92,7 +92,7 @@ function reading<T>(read: () => T): T {
   }
 }
 
-/** Once a node has answered, these errors mean that the node which the command needs does not. */
+/** Once a node has responded, these errors mean that the node which the command needs does not. */
 const isAboutMember = ({ code }: HengeError): boolean => code === 'UNREACHABLE' || code === 'NOT_READY';
 const withStatus = ({ message }: HengeError): string => `${sentence(message)} henge status shows which nodes are down.`;
 

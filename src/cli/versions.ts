@@ -4,7 +4,7 @@ import type { NodeReport } from './report.js';
 
 type Node = Pick<NodeReport, 'name' | 'isAnswering' | 'version' | 'commit'>;
 
-/** Undefined if no node answers. */
+/** Undefined if no node responds. */
 export function versionsOf(nodes: readonly Node[]): { readonly isMixed: boolean; readonly text: string } | undefined {
   const responding = nodes.filter(({ isAnswering }) => isAnswering);
   const versions = [...new Set(responding.map(versionText))];

@@ -18,23 +18,25 @@ export const OperatorCommand = z.discriminatedUnion('kind', [
   /** Remove a member that will never return. */
   z.object({ kind: z.literal('remove'), member: NodeName }),
   z.object({ kind: z.literal('weight'), member: NodeName, weight: z.number() }),
-  /** Take the member's leadership away, or give it back. `demotion` changes nothing. The answer is a DemotionStatus. */
+  /**
+   * Take the member's leadership away, or give it back. `demotion` changes nothing. The response is a DemotionStatus.
+   */
   z.object({ kind: z.enum(['demote', 'promote', 'demotion']), member: NodeName }),
   /** Pause moves of data, resume them, or cancel the change of members. */
   z.object({ kind: z.enum(['pause', 'resume', 'cancel']) }),
   /** Speed limit of each node for data that moves. 0: no limit; null: the limit in the node's own configuration. */
   z.object({ kind: z.literal('rate'), bytesPerSecond: z.number().min(0).nullable() }),
-  /** Swap leaders and replicas by the recent load. The answer is the plan (load/swaps.ts). */
+  /** Swap leaders and replicas by the recent load. The response is the plan (load/swaps.ts). */
   z.object({ kind: z.literal('balance'), isDryRun: z.boolean() }),
   /** Whether the coordinator does that by itself. */
   z.object({ kind: z.literal('auto'), isOn: z.boolean() }),
   /** Change the replication factor. `isForced`: also if nodes must evict items for the new copies. */
   z.object({ kind: z.literal('rf'), rf: z.number(), isForced: z.boolean().default(false) }),
-  /** Change nothing, and answer with the warnings for a drain, or for this weight (status/shrinking.ts). */
+  /** Change nothing, and respond with the warnings for a drain, or for this weight (status/shrinking.ts). */
   z.object({ kind: z.literal('plan'), member: NodeName, weight: z.number().optional() }),
   /** List the losses of acknowledged writes (losses.ts), or end their warning and alert. */
   z.object({ kind: z.literal('losses'), isAcknowledged: z.boolean() }),
-  /** Change nothing. The answer to the other commands is the progress of the change of members. */
+  /** Change nothing. The response to the other commands is the progress of the change of members. */
   z.object({ kind: z.literal('progress') }),
 ]);
 export type OperatorCommand = Readonly<z.infer<typeof OperatorCommand>>;
@@ -60,7 +62,7 @@ export interface DemotionStatus {
   readonly isHandingOver: boolean;
   /** Why it is not demoted or, if it is, not bypassed. */
   readonly obstacle: Obstacle | null;
-  /** Of two answers, the one with the higher counter knows of later requests. */
+  /** Of two responses, the one with the higher counter knows of later requests. */
   readonly counter: number;
 }
 
@@ -83,13 +85,13 @@ export const NodeQuestion = z.discriminatedUnion('kind', [
 ]);
 export type NodeQuestion = Readonly<z.infer<typeof NodeQuestion>>;
 
-/** For the named node itself: ask for its turn to stop, give the turn back, or change nothing. */
+/** For the named node itself: ask for the stop permit, give the permit back, or change nothing. */
 export const StopCommand = z.object({
   kind: z.literal('stop'),
   node: z.string(),
   action: z.enum(['ask', 'cancel', 'look']),
   holdMs: z.number().min(0),
-  /** No turn is given while the node could not start again with its files. Older nodes ignore this. */
+  /** No permit is given while the node could not start again with its files. Older nodes ignore this. */
   checksFiles: z.boolean().optional(),
 });
 export type StopCommand = Readonly<z.infer<typeof StopCommand>>;

@@ -55,7 +55,7 @@ export type QuotaCommand = Readonly<z.infer<typeof QuotaCommand>>;
 export const isQuotaCommand = (command: { readonly kind: string }): command is QuotaCommand =>
   QuotaCommand.options.some(({ shape }) => shape.kind.value === command.kind);
 
-/** The answer to each of the commands. */
+/** The response to each of the commands. */
 export interface QuotaList {
   readonly quotas: readonly Quota[];
   /** Live members whose release ignores quotas. */

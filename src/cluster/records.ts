@@ -101,8 +101,8 @@ export const EpochRecord = z.object({
   /** Members that are back and not yet in sync. */
   returning: z.array(NodeName).default([]),
   /**
-   * Base members that died for good. They no longer take part in anything: the next member in a slot's row has taken
-   * their place. The base names them until the next change of members, so that no other copy moves before that.
+   * Base members that died for good. They no longer take part in anything: the next member in a slot's replica set has
+   * taken their place. The base names them until the next change of members, so that no other copy moves before that.
    */
   gone: z.array(NodeName).default([]),
   /** The grace period is over: stand-ins get old items too, not only new writes. */
@@ -212,7 +212,7 @@ export const AliveRecord = z.object({
   droppedItems: z.number().exactOptional(),
   /** It is about to stop, and will return. Other nodes take over its slots before it stops. */
   isResting: z.boolean().default(false),
-  /** It has the turn to stop, or asks for it (control/stop-permit.ts). */
+  /** It has the stop permit, or asks for it (control/stop-permit.ts). */
   stopClaim: z.number().exactOptional(),
   /** The process holds the name, but does not serve yet. Other nodes treat the node as absent. */
   isStarting: z.boolean().default(false),
@@ -226,14 +226,14 @@ export const AliveRecord = z.object({
   suspects: z.array(NodeName).readonly().exactOptional(),
   /** Present members that it has had no link to for some seconds (control/cut-off.ts). */
   unreachable: z.array(NodeName).readonly().exactOptional(),
-  /** Present members that have answered nothing for half a lease, and those that have sent nothing. */
+  /** Present members that have responded to nothing for half a lease, and those that have sent nothing. */
   unanswered: Names.exactOptional(),
   unheard: Names.exactOptional(),
   /** Some of its replicas are too far behind their leader to serve `nearest` reads. */
   isLagging: z.boolean().exactOptional(),
   /** Missing while no link in the cluster is slow and nobody is demoted. */
   vitals: Vitals.exactOptional(),
-  /** Number of suspicions that it has answered. Missing: it answers none, so its lease is never ended early. */
+  /** Number of suspicions that it has responded to. Missing: it responds to none, so its lease is never ended early. */
   rebuttals: z.int().exactOptional(),
   /** What its release can do beyond the first ones. The coordinator uses a feature only if all members name it. */
   features: z.array(z.string()).readonly().exactOptional(),
@@ -315,7 +315,7 @@ export const TopologyView = z.object({
   table: SlotTableRecord,
   /** Slot table of `next`. */
   nextTable: SlotTableRecord.exactOptional(),
-  /** For nodes only: the log, with what else it takes to work out earlier rows. */
+  /** For nodes only: the log, with what else it takes to work out earlier replica sets. */
   absences: AbsenceLog.extend({
     gone: z.array(BaseMember),
     loneWrites: z.array(z.object({ epoch: z.uint32(), number: z.int() })),
@@ -334,7 +334,7 @@ export function withoutRows({ table, nextTable, absences: _, ...view }: Topology
   return { ...view, table: { id: table.id }, ...(nextTable && { nextTable: { id: nextTable.id } }) };
 }
 
-/** Whether other nodes may ask a member for its items. A resting member answers until it stops. */
+/** Whether other nodes may ask a member for its items. A resting member responds until it stops. */
 export const mayBeAsked = ({ state, isResting }: TopologyMember): boolean => state !== 'away' || isResting === true;
 export const baseOf = ({ members }: Pick<TopologyView, 'members'>): readonly TopologyMember[] =>
   members.filter(({ isJoining }) => isJoining !== true);

@@ -26,7 +26,7 @@ export const SharedPrefix = z.object({
 });
 export type SharedPrefix = Readonly<z.infer<typeof SharedPrefix>>;
 
-/** A place in a region's log: the number of the next batch, the id of the one before, and the bytes before it. */
+/** A position in a region's log: the number of the next batch, the id of the one before, and the bytes before it. */
 export const LogPosition = z.object({ number: z.int().min(0), id: Id, offset: z.int().min(0) });
 export type LogPosition = Readonly<z.infer<typeof LogPosition>>;
 

@@ -59,7 +59,7 @@ export interface Guard {
 export interface Registry {
   /** Shown to people: `dir:/var/lib/henge`, `etcd:http://10.0.0.1:2379`. */
   readonly location: string;
-  /** The longest time between a change and the watch's report of it, while the registry answers. */
+  /** The longest time between a change and the watch's report of it, while the registry responds. */
   readonly noticeMsMax: number;
   /** Why the registry has refused a recent write for a lasting reason, such as a quota. */
   readonly whyUnwritable?: string | undefined;

@@ -1,4 +1,4 @@
-/** Turns a topology into the rows of its epoch, in the form that a node's store installs. */
+/** Turns a topology into the replica sets of its epoch, in the form that a node's store installs. */
 import {
   type EpochReplicaSets,
   epochReplicaSets,
@@ -21,7 +21,10 @@ export function installationOf(view: TopologyView, isFounding = false, made = ep
   return { epoch, rf, ...(nextRf && { settledRf: settledRfOf(view) }), replicaSetOf, replicaSets, roles, isFounding };
 }
 
-/** For each row the node that leads its slots, by the old list while the list of members changes; 0 if none does. */
+/**
+ * For each replica set the node that leads its slots, by the old list while the list of members changes; 0 if none
+ * does.
+ */
 export function leadersIn({ replicaSets, roles }: EpochReplicaSets): Uint16Array {
   const leaderIn = (at: number): number =>
     roleOf(roles[at] as number) === ReplicaRole.AWAY ? 0 : (replicaSets[at] as number);
@@ -49,7 +52,7 @@ function slotsPerReplicaSet({ replicaSetOf, replicaSets }: EpochReplicaSets): Ui
 }
 
 /**
- * What a change of the list of members does to the slots, for each row:
+ * The effect of a change of the list of members on the slots, for each replica set:
  *
  * - `goals`: where slots get another leader or other copies, the node that leads them afterwards; 0 elsewhere.
  * - `settling`: 1 where slots keep their leader and change other copies. 0 if the change is cancelled: the copies stay.

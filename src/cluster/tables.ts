@@ -2,10 +2,10 @@
  * The slot tables of a topology record. The coordinator builds a table once for a list of members, and everybody else
  * reads it from the record. There is a table of the base and, while the list of members changes, one of the new list.
  *
- * A member that is away changes no table, because a row names enough stand-ins (ring/published.ts). Only when more
- * members are away than a row has stand-ins is the table built again, with stand-ins that are present; and once more
- * when some of the missing members are back. A member that died for good is left out at once: the next member in a row
- * takes its place.
+ * A member that is away changes no table, because a replica set names enough stand-ins (ring/published.ts). Only when
+ * more members are away than a replica set has stand-ins is the table built again, with stand-ins that are present; and
+ * once more when some of the missing members are back. A member that died for good is left out at once: the next member
+ * in a row takes its place.
  *
  * A table includes the epoch's preferred leaders and demoted members. During a swap only these differ.
  */
@@ -81,7 +81,7 @@ const originOf = ({ list, leaders, demoted }: Placement, epoch: EpochRecord): st
     demoted.filter((name) => list.some((member) => member.name === name)),
   ]);
 
-/** Members of the list without a place in its rows (`gone`), and those that cannot stand in (`passedOver`). */
+/** Members of the list without a place in its replica sets (`gone`), and those that cannot stand in (`passedOver`). */
 function exceptionsIn(list: readonly BaseMember[], { gone, away, returning }: EpochRecord) {
   const isListed = (name: string): boolean => list.some((member) => member.name === name);
   const absent = [...away, ...returning].filter(isListed).sort();

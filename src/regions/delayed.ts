@@ -1,4 +1,4 @@
-/** Entries of a log that wait for their second replay, the oldest first. */
+/** Log records that wait for their second replay, the oldest first. */
 
 /** With more, the oldest are due early. */
 const BYTES_MAX = 128 * 2 ** 20;
@@ -30,7 +30,7 @@ export class Delayed<Place> {
     this.#gaps += Number(one.isGap);
   }
 
-  /** Due entries stay until they are dropped. */
+  /** Due records stay until they are dropped. */
   due(nowMs: number): Waiting<Place>[] {
     let [count, bytes] = [0, 0];
     for (const { records, dueAtMs } of this.#waiting) {

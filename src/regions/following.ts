@@ -29,7 +29,7 @@ const NO_COUNTS: LinkCounts = { replayed: 0, gaps: 0, lastGap: null };
 
 const Place = z.object({ term: z.string(), position: LogPosition });
 type Place = Readonly<z.infer<typeof Place>>;
-/** `owesClear`: the clear of a gap before this place has not had its second replay. */
+/** `owesClear`: the clear of a gap before this position has not had its second replay. */
 const Cursor = Place.extend({ counts: LinkCounts, owesClear: z.boolean() });
 
 export interface FollowingParts {
@@ -52,7 +52,7 @@ export class Following {
   readonly #replayer: Replayer;
   /** The cursor as this relay has read or written it. Undefined: it must be read. */
   #saved: (Place & { readonly version: Version | undefined; readonly atMs: number }) | undefined;
-  /** The term of the reader's position, and the place up to which both replays are done. */
+  /** The term of the reader's position, and the position up to which both replays are done. */
   #term: string;
   #done: Place;
   #delayed = new Delayed<Place>();

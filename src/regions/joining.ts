@@ -1,4 +1,4 @@
-/** Makes a link: waits until the origin notes all changes of the prefixes, and finds the place to start from. */
+/** Makes a link: waits until the origin notes all changes of the prefixes, and finds the position to start from. */
 import type { FollowWish, RegionLink } from '../cluster/index.js';
 import { RegionRefusal } from './grants.js';
 import { ORIGIN_DEADLINE_MS, type Origin } from './origin.js';

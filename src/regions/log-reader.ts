@@ -96,7 +96,7 @@ export class LogReader {
     return end;
   }
 
-  /** Goes on at another place. What was seen before says nothing about it. */
+  /** Goes on at another position. What was seen before says nothing about it. */
   jumpTo(position: LogPosition): void {
     this.position = position;
     this.#latest = undefined;

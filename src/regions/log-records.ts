@@ -1,8 +1,8 @@
 /**
- * The formats of notes and of the log's batches (docs/internals/protocol.md, "Regions"). Both are lists of entries:
+ * The formats of notes and of the log's batches (docs/internals/protocol.md, "Regions"). Both are lists of log records:
  *
- *   entry: u8 NoteKind | u16 length | key, prefix, or for a tag: u64 ms of staleness and the key of its marker
- *   batch: f64 number | 8 bytes id | 8 bytes id of the batch before | entries
+ *   record: u8 NoteKind | u16 length | key, prefix, or for a tag: u64 ms of staleness and the key of its marker
+ *   batch: f64 number | 8 bytes id | 8 bytes id of the batch before | records
  *
  * The ids chain the batches. A log that was lost, or went back and continued differently, does not fit a follower's id.
  */
@@ -23,7 +23,7 @@ export interface Batch {
 
 const RECORD_HEAD_BYTES = 3;
 const BATCH_HEAD_BYTES = 24;
-/** About what a batch takes in memory besides its entries. */
+/** About what a batch takes in memory besides its records. */
 const BATCH_COST_BYTES = 128;
 
 export function recordOf(kind: number, bytes: Buffer): Buffer {

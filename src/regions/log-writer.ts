@@ -40,7 +40,7 @@ export class LogWriter {
     private readonly env: LogSurroundings,
   ) {}
 
-  /** Appends the entries, if there are any, and renews the head. After an error they may have been appended. */
+  /** Appends the records, if there are any, and renews the head. After an error they may have been appended. */
   async append(records: Buffer, completeAtMs: number | undefined): Promise<void> {
     try {
       let isDone = false;
@@ -88,7 +88,7 @@ export class LogWriter {
     return this.#write({ first: start, end: start, behindMs: null }, found?.version);
   }
 
-  /** Resolves to the batch that has this place. */
+  /** Resolves to the batch that has this position. */
   async #store(own: Batch, at: LogPosition): Promise<Batch> {
     const [key, bytes] = [batchKey(own.number), encodeBatch(own)];
     if (await this.vault.write(key, bytes, { ifAbsent: true })) return own;

@@ -30,7 +30,7 @@ const NO_VERSION = '0'.repeat(28) as Version;
 
 export interface Taken {
   readonly keys: readonly Buffer[];
-  /** The entries of the ordinary notes. */
+  /** The log records of the ordinary notes. */
   readonly records: Buffer;
   /** Some changes were not noted. */
   readonly hasGap: boolean;
@@ -177,7 +177,7 @@ export class Notes implements Watcher {
     this.cache.delete(key, { ...condition, deadlineMs }).then(end, again);
   }
 
-  /** While some node sends no events, only walks find its notes. A node that does not answer fails the walk. */
+  /** While some node sends no events, only walks find its notes. A node that does not respond fails the walk. */
   async #walk(): Promise<void> {
     if (this.#gapsWalked === this.#gaps) await this.#walkBell.wait(this.#isWhole ? WALK_EVERY_MS : 4 * RETRY_MS);
     if (this.#loops.isClosed) return;

@@ -1,4 +1,6 @@
-/** What a follower has to do for entries of a log. The log is for all followers, so it may have other prefixes too. */
+/**
+ * Plans a follower's work for the records of a log. The log is for all followers, so it may have other prefixes too.
+ */
 import { databasePrefixes, isReserved, reservedKey, withoutDatabase } from '../client/base/reserved.js';
 import type { SharedPrefix } from '../cluster/index.js';
 import { NoteKind } from '../protocol/index.js';
@@ -28,7 +30,7 @@ export class Plan {
   readonly sets: Buffer[] = [];
   /** The reason of the last gap. */
   gap: string | undefined;
-  /** The entries that are for this follower. */
+  /** The records that are for this follower. */
   count = 0;
   /** The longest first, since its option counts. */
   readonly #shared: readonly { readonly bytes: Buffer; readonly hasLocalSets: boolean }[];

@@ -155,7 +155,7 @@ export class Relay {
     for (const { kind, bytes } of recordsIn(records)) if (kind === NoteKind.SET) this.#bounces.logged(bytes);
   }
 
-  /** Nodes may take only small values. An entry that does not fit alone becomes a gap. */
+  /** Nodes may take only small values. A record that does not fit alone becomes a gap. */
   async #appendFitting(records: Buffer, completeAtMs: number | undefined): Promise<void> {
     try {
       await this.#log.append(records, completeAtMs);

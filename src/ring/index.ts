@@ -1,7 +1,7 @@
 /**
  * Pure functions that compute the slot of a key (slot.ts), the slot table of a list of members (points.ts, table.ts,
- * leaders.ts), the rows of an epoch from the published table (published.ts, replica-sets.ts), and which copies move between two
- * tables, and at what cost (plan.ts, capacity.ts). Other folders import this file only.
+ * leaders.ts), the replica sets of an epoch from the published table (published.ts, replica-sets.ts), and which copies
+ * move between two tables, and at what cost (plan.ts, capacity.ts). Other folders import this file only.
  */
 
 export * from './balance.js';

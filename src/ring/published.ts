@@ -39,7 +39,7 @@ export interface TableMember extends RingMember {
 }
 
 export interface PublishOptions {
-  /** Members that died for good. The next member in a row takes their place. */
+  /** Members that died for good. The next member in a replica set takes their place. */
   readonly gone?: readonly string[];
   /** Members that cannot stand in for others. They keep their own copies. */
   readonly passedOver?: readonly string[];

@@ -5,7 +5,7 @@
  * to its largest size instead, so a single node with default settings is healthy.
  *
  * Only copies that protect the slot count. The topology rules out members that are away or returning, and receivers.
- * Observations rule out members that do not answer, that the slot's leader cannot reach, or that are not in sync.
+ * Observations rule out members that do not respond, that the slot's leader cannot reach, or that are not in sync.
  * Stand-ins begin empty, so they count only if they are known to be complete. A bypassed member has its copies.
  */
 import {
@@ -27,7 +27,7 @@ interface Listed {
 export const standingOf = <Member extends Listed>({ state, isBypassed }: Member): Member['state'] | 'in' =>
   isBypassed === true ? 'in' : state;
 
-/** The topology with each member in its standing. Its rows have no stand-ins for bypassed members. */
+/** The topology with each member in its standing. Its replica sets have no stand-ins for bypassed members. */
 export function withoutBypass<Topology extends { readonly members: readonly Listed[] }>(topology: Topology): Topology {
   return { ...topology, members: topology.members.map((member) => ({ ...member, state: standingOf(member) })) };
 }
@@ -130,7 +130,7 @@ function replicasOf({ replicaSets, roles }: EpochReplicaSets): Replica[][] {
 
 const always = (): boolean => true;
 
-/** Tells in which slots of its row an entry counts as a copy. Undefined: in none. */
+/** Tells in which slots of its replica set a replica counts as a copy. Undefined: in none. */
 function testOf({ number, role }: Replica, first: Replica, observed: Observations): Observation['isComplete'] {
   const [own, leader] = [observed.get(number), observed.get(first.number)];
   if (own?.isSilent || leader?.unreachable?.includes(number)) return undefined;

@@ -1,7 +1,7 @@
 /**
- * The rows of an epoch: for every slot the members that take part in it, the leader first. They follow from the slot
- * table that the coordinator published (published.ts), and from which members are away or returning. Nodes, clients and
- * tools all compute them by this one function.
+ * The replica sets of an epoch: for every slot the members that take part in it, the leader first. They follow from the
+ * slot table that the coordinator published (published.ts), and from which members are away or returning. Nodes,
+ * clients and tools all compute them by this one function.
  *
  * Members that are away are struck out, and the others keep their order. The slot table of the shorter list of members
  * would not do: with zones, it gives a quarter to a half of a dead node's slots to a node that holds nothing. As many
@@ -9,19 +9,19 @@
  * in sync stands behind them.
  *
  *   table          A  B  C | D  E      (3 copies, then the possible stand-ins; A is away)
- *   epoch's row    B  C  D  A          MEMBER MEMBER STAND_IN AWAY
+ *   replica set    B  C  D  A          MEMBER MEMBER STAND_IN AWAY
  *
- * While the list of members changes there is a second table, for the new list. The slot's row then has the old row, and
- * behind it the members that get a copy by the new list:
+ * While the list of members changes there is a second table, for the new list. The slot's replica set then has the old
+ * set, and behind it the members that get a copy by the new list:
  *
- *   old row     A  B               new row    D  B
+ *   old set     A  B               new set    D  B
  *   combined    A MEMBER+HOME+FORMER   B MEMBER+NEXT   D RECEIVER+GOAL+NEXT
  *
- * Every node in the row gets new writes, and the receivers are also streamed what was written before. Once they are in
- * sync the slot is handed over from its FORMER leader to its GOAL, by itself and in the middle of the epoch. The former
- * leader keeps its copy until the change ends, so that the change can be cancelled at any moment: then GOAL and FORMER
- * change places. Only the nodes know which of the two leads at a given moment. A client asks one, and is sent to the
- * other if necessary.
+ * Every node in the replica set gets new writes, and the receivers are also streamed what was written before. Once they
+ * are in sync the slot is handed over from its FORMER leader to its GOAL, by itself and in the middle of the epoch. The
+ * former leader keeps its copy until the change ends, so that the change can be cancelled at any moment: then GOAL and
+ * FORMER change places. Only the nodes know which of the two leads at a given moment. A client asks one, and is sent to
+ * the other if necessary.
  *
  * While the replication factor changes, by one, both tables are the same and no leader changes. One of the two factors
  * is even, and its majorities are majorities of the other too. So NEXT marks the copies of the even one (rule 35):
@@ -31,7 +31,7 @@
  */
 import { type PublishedTable, RF_MAX, readTable, TABLE_RANKS } from './published.js';
 
-/** What an entry of a row is; the numbers are those of the native store. */
+/** A replica's role in its set; the numbers are those of the native store. */
 export const ReplicaRole = {
   /** Holds a copy by the table, and is present. */
   MEMBER: 0,
@@ -46,7 +46,7 @@ export const ReplicaRole = {
 } as const;
 export type ReplicaRole = (typeof ReplicaRole)[keyof typeof ReplicaRole];
 
-/** Marks of an entry while the list of members changes; the numbers are those of the native store. */
+/** Marks of a replica while the list of members changes; the numbers are those of the native store. */
 export const ReplicaMark = {
   /** Leads by the old list. */
   HOME: 0x10,
@@ -62,10 +62,10 @@ const ROLE = 0x0f;
 
 export const roleOf = (roleBits: number): ReplicaRole => (roleBits & ROLE) as ReplicaRole;
 
-/** Entries of a row, here and in the store: the copies, a stand-in for each, and as many receivers. */
+/** The most replicas in a set, here and in the store: the copies, a stand-in for each, and as many receivers. */
 export const REPLICAS_MAX = 3 * RF_MAX;
 
-/** The parts of a topology that decide its rows. */
+/** The parts of a topology that decide its replica sets. */
 export interface ReplicaSetSource {
   readonly rf: number;
   /** The replication factor after the change under way, if it differs. */
@@ -84,21 +84,25 @@ export const settledRfOf = ({ rf, nextRf = rf }: Pick<ReplicaSetSource, 'rf' | '
   rf % 2 === 0 ? rf : nextRf;
 
 /**
- * Most slots share their row with others: 30 members with two copies have 870 different rows, and each is worked out
- * once. That matters because every node does this when an epoch begins, while requests wait for its processors.
+ * Most slots share their replica set with others: 30 members with two copies have 870 different replica sets, and each
+ * is worked out once. That matters because every node does this when an epoch begins, while requests wait for its
+ * processors.
  */
 export interface EpochReplicaSets {
-  /** For each slot, which of the rows it has. */
+  /** For each slot, which of the replica sets it has. */
   readonly replicaSetOf: Uint16Array;
-  /** REPLICAS_MAX node numbers a row, the leader first, 0 where the row is shorter. */
+  /** REPLICAS_MAX node numbers per replica set, the leader first, 0 where the replica set is shorter. */
   readonly replicaSets: Uint16Array;
-  /** ReplicaRole and ReplicaMark of each entry of `replicaSets`. */
+  /** ReplicaRole and ReplicaMark of each replica in `replicaSets`. */
   readonly roles: Uint8Array;
-  /** The table behind the rows: TABLE_RANKS numbers a row. Only the first RF apply to all of its slots. */
+  /**
+   * The table behind the replica sets: TABLE_RANKS numbers per replica set. Only the first RF apply to all of its
+   * slots.
+   */
   readonly table: Uint16Array;
 }
 
-/** @param slot the only slot whose row is wanted; all slots by default */
+/** @param slot the only slot whose replica set is wanted; all slots by default */
 export function epochReplicaSets(source: ReplicaSetSource, slot?: number): EpochReplicaSets {
   const tables = tablesOf(source);
   const struck = struckRoles(source.members);
@@ -115,7 +119,10 @@ export function epochReplicaSets(source: ReplicaSetSource, slot?: number): Epoch
   return made;
 }
 
-/** Returns a function that finds the row of one slot. It works out each different row once, when it is first needed. */
+/**
+ * Returns a function that finds the replica set of one slot. It works out each different replica set once, when it is
+ * first needed.
+ */
 export function replicaSetFinder(source: ReplicaSetSource): (slot: number) => EpochReplicaSets {
   const tables = tablesOf(source);
   const ranks = ranksOf(source, struckRoles(source.members));
@@ -138,12 +145,12 @@ export function replicaSetFinder(source: ReplicaSetSource): (slot: number) => Ep
 const tablesOf = ({ table, nextTable }: ReplicaSetSource): Uint16Array[] =>
   [table, ...(nextTable === undefined ? [] : [nextTable])].map(readTable);
 
-/** The ranks of a table that decide a row: the copies, and one more for each member that is struck out. */
+/** The ranks of a table that decide a replica set: the copies, and one more for each member that is struck out. */
 function ranksOf({ rf, nextRf = 0, members }: ReplicaSetSource, struck: Uint8Array): number {
   return Math.min(TABLE_RANKS, Math.max(rf, nextRf) + members.filter(({ number }) => struck[number] !== 0).length);
 }
 
-/** Each slot's row, and a slot of each row. Callers share it, and must not write to it. */
+/** Each slot's replica set, and a slot of each replica set. Callers share it, and must not write to it. */
 interface DistinctSets {
   readonly replicaSetOf: Uint16Array;
   readonly examples: readonly number[];
@@ -152,7 +159,7 @@ interface DistinctSets {
 /** By table and number of ranks. A table serves the epoch of a change, and the epochs before or after it. */
 const setsOfTables = new WeakMap<Uint16Array, DistinctSets[]>();
 
-/** Slots whose first `ranks` entries agree in all tables share a row. */
+/** Slots whose first `ranks` entries agree in all tables share a replica set. */
 function distinctSets(tables: readonly Uint16Array[], ranks: number): DistinctSets {
   return tables
     .map((table) => {
@@ -171,7 +178,7 @@ function setsOfTable(table: Uint16Array, ranks: number): DistinctSets {
   return replicaSets;
 }
 
-/** Parts the slots of a row that differ in `column[slot * stride]`. HOT as writeReplicaSets(). */
+/** Parts the slots of a replica set that differ in `column[slot * stride]`. HOT as writeReplicaSets(). */
 function splitSets(before: Uint16Array, column: Uint16Array, stride: number): DistinctSets {
   const replicaSetOf = new Uint16Array(before.length);
   const known = new Map<number, number>();
@@ -198,7 +205,7 @@ function picked(table: Uint16Array, slots: readonly number[]): Uint16Array {
 
 /**
  * Returns a function that finds the number of the node that leads a slot, by the old list while the list changes; 0 if
- * all members of the slot are away. That is the first node of the slot's row, but found sooner.
+ * all members of the slot are away. That is the first node of the slot's replica set, but found sooner.
  */
 export function leaderFinder({ rf, table: published, members }: ReplicaSetSource): (slot: number) => number {
   const table = readTable(published);
@@ -225,8 +232,8 @@ function struckRoles(members: ReplicaSetSource['members']): Uint8Array {
 }
 
 /**
- * Writes the rows of the present table. HOT when an epoch begins in a large cluster, and not compiled yet then: plain
- * loops over typed arrays, with no allocation and no call for a row.
+ * Writes the replica sets of the present table. HOT when an epoch begins in a large cluster, and not compiled yet then:
+ * plain loops over typed arrays, with no allocation and no call for a replica set.
  */
 function writeReplicaSets({ replicaSets, roles, table }: EpochReplicaSets, rf: number, struck: Uint8Array): void {
   for (let first = 0, from = 0; first < table.length; first += TABLE_RANKS, from += REPLICAS_MAX) {

@@ -6,7 +6,7 @@ import { heldBytesOf, type MemoryKinds, roomOf } from './capacity.js';
 
 /** A node with more room left is far from evicting. */
 const FILL_MIN = 0.5;
-/** Large slots take this much more of a node's room than of another node's. Chance does not make such a gap. */
+/** Large slots take this much more of a node's room than of another node's. Chance does not make such a difference. */
 const EXCESS_MIN = 0.25;
 
 /** The slots of a node that hash tags have made large, the largest first. Replicas count too. */

@@ -144,7 +144,7 @@ export interface Assessment extends Redundancy {
   readonly findings: readonly ClusterFinding[];
 }
 
-/** A member with its answer. */
+/** A member with its response. */
 interface Node extends Member {
   readonly stats: MemberStats | undefined;
   readonly whySilent: string | undefined;
@@ -398,7 +398,7 @@ function doubtFindings(nodes: readonly Node[]): ClusterFinding[] {
   const awaited = absent.length > 0 ? `for ${absent.join(', ')}` : 'until the other copies are merged';
   return nodes.flatMap(({ name, stats = {} }): ClusterFinding[] => {
     const { possibleLossSlots = 0, awaitingSlots = 0, takingOverSlots } = stats;
-    // A take-over alone is routine, and `henge status` has a line for it.
+    // A failover alone is routine, and `henge status` has a line for it.
     if (possibleLossSlots === 0 || (possibleLossSlots === takingOverSlots && awaitingSlots === 0)) return [];
     const doubt = `${name} may lack acknowledged writes in ${count(possibleLossSlots)} slots`;
     const waits = `in ${count(awaitingSlots)} of them, calls at quorum or all that need the old value wait ${awaited}`;

@@ -9,7 +9,7 @@
 import { bytes, percent } from '../formats/wording.js';
 import { type ReplicaSetSource, readTable, TABLE_RANKS } from '../ring/index.js';
 
-/** A share that has refused writes is full from here on. What is left is the gap below the last item that fitted. */
+/** A share that has refused writes is full from here on. What is left is the space below the last item that fitted. */
 const FULL_PART = 0.99;
 /** From here on the session store protects only logins. */
 const NEARLY_FULL_PART = 7 / 8;

@@ -6,7 +6,7 @@ import type { RefusedClient, RefusedCommand } from '../store/index.js';
 
 /** A command is shown for this long after its last refusal. */
 const SHOWN_MS = 3_600_000;
-/** A fleet of app servers runs the same code, so a few of them are enough to find it. */
+/** An app's servers all run the same code, so a few of them are enough to find it. */
 const CLIENTS_MAX = 3;
 /** Keeps the warning on one line. */
 const COMMANDS_NAMED_MAX = 4;
@@ -61,7 +61,7 @@ const REASONS: Readonly<Record<string, Explanation>> = {
 const explainRefusal = (reason: string): Explanation =>
   REASONS[reason] ?? { text: reason, remedy: "The node's log says what to do." };
 
-/** A node's answer to the question `refusals`. */
+/** A node's response to the question `refusals`. */
 export interface NodeRefusals {
   readonly commands: readonly RefusedCommand[];
   readonly clients: readonly RefusedClient[];

@@ -34,7 +34,7 @@ export interface MemberChange {
   readonly weight?: number | undefined;
 }
 
-/** By name: the statistics of the members that answer. */
+/** By name: the statistics of the members that respond. */
 export type Held = ReadonlyMap<string, ShareStats & { readonly memory?: MemoryKinds }>;
 
 /** Drains and joins that are under way count as done. A change that the cluster will refuse has no warnings. */

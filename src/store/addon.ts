@@ -172,7 +172,7 @@ interface Digest {
 }
 
 /**
- * One worker's place in the arena, and its connections.
+ * One worker's index in the arena, and its connections.
  *
  * After serve() a native thread has the sockets, and requests never wait for JavaScript. Without serve() the caller
  * carries the bytes: connect(), receive(), lost() and tick() tell the worker what happens, and deliver() returns what
@@ -199,7 +199,7 @@ export interface NativeWorker
   stopListening(): void;
   /**
    * Takes an open socket. The worker copies `descriptor`, so the caller should close its own. Returns the connection;
-   * -1 if there is no place for it. `isDialled`: this node opened it, and linkUp() will say to which node. `stream`:
+   * -1 if there is no room for it. `isDialled`: this node opened it, and linkUp() will say to which node. `stream`:
    * the connection speaks TLS, and the stream belongs to the worker from now on.
    */
   adopt(descriptor: number, isDialled: boolean, stream?: NativeTlsStream): number;
@@ -221,7 +221,7 @@ export interface NativeWorker
   /** Runs what has arrived since the last call, and returns all bytes that connections are sent, in order. */
   deliver(): Carried[];
 
-  /** Accepts a hello with `answer`, and runs the frames behind it. False: as many clients are served as may be. */
+  /** Accepts a hello with `response`, and runs the frames behind it. False: as many clients are served as may be. */
   greet(
     connection: number,
     role: number,
@@ -231,14 +231,14 @@ export interface NativeWorker
     roles?: number,
     prefixes?: Uint8Array,
   ): boolean;
-  /** Sends the answer to a control frame, or a pushed frame. */
+  /** Sends the response to a control frame, or a pushed frame. */
   respond(connection: number, frame: Uint8Array): void;
   /** From now on the connection gets the frames of publish(). */
   subscribe(connection: number, isToldOfSlots: boolean): void;
   publish(frame: Uint8Array): void;
   /** The same for subscribers that are told of slots, unless they are behind with reading. */
   publishSlots(frame: Uint8Array): void;
-  /** Closes a connection after all its answers were sent. */
+  /** Closes a connection after all its responses were sent. */
   finish(connection: number): void;
   hangUp(connection: number): void;
   /** Runs no more requests of clients. */
@@ -248,17 +248,17 @@ export interface NativeWorker
 
   /**
    * Makes a connection that this node opened, and that a peer has greeted, this worker's link to the peer. Writes to
-   * slots that this node leads go out on it, and answers come in. False: the connection is gone, or there is a link to
-   * that node.
+   * slots that this node leads go out on it, and responses come in. False: the connection is gone, or there is a link
+   * to that node.
    */
   linkUp(connection: number, nodeNumber: number, features: number): boolean;
   /**
    * Sends a request from JavaScript on a link. `frame` is a whole frame; it is copied, and gets the next id of the
-   * link, which is returned. takeResponses() has the answer later. 0: the link is gone, or too many requests are under
-   * way on it.
+   * link, which is returned. takeResponses() has the response later. 0: the link is gone, or too many requests are
+   * under way on it.
    */
   request(connection: number, frame: Uint8Array): number;
-  /** Answers to request() and stream(). `status` is 0xff when the link was lost. */
+  /** Responses to request() and stream(). `status` is 0xff when the link was lost. */
   takeResponses(): LinkResponse[];
   /** Number of requests that have run or were forwarded, and wait for other nodes. Redis commands do not count. */
   waiting(): number;
@@ -284,7 +284,7 @@ export interface NativeWorker
   countUnsynced(nodeNumber: number, led: SlotBits, held: SlotBits): number;
   peerNews(nodeNumber: number): PeerNews;
   /**
-   * Notes a peer's heartbeat. The watermark counts only if it is of the memory that the peer had at its last answer.
+   * Notes a peer's heartbeat. The watermark counts only if it is of the memory that the peer had at its last response.
    * If the peer turns out to have another memory, the last watermark of the old one stays until the peer leads nothing
    * any more. For tests: heartbeats are noted without JavaScript.
    */
@@ -365,7 +365,7 @@ export interface NativeWorker
    * `cursor` is 0 to begin. Returns the next cursor, 0 at the end.
    */
   drop(slots: SlotBits, cursor: number): number;
-  /** The slots that this node has yet to drop before it may enter the cluster. None if a row names it. */
+  /** The slots that this node has yet to drop before it may enter the cluster. None if a replica set names it. */
   leftOvers(): SlotBits;
   /** One step of summing a slot, from `cursor` on (0 to begin). The floor divides the sums. */
   digestStep(slot: number, cursor: number, floorEpoch: number, floorMs: number): Digest;
@@ -379,10 +379,10 @@ export interface NativeWorker
   discardedByClears(): number;
   /** Makes a peer without Feature.CLEAR_MARKS drop these slots and get them again. False: there never was a clear. */
   resendAfterClears(nodeNumber: number, slots: SlotBits): boolean;
-  /** Whether this is the live worker with the lowest place, which does the node's background work. */
+  /** Whether this is the live worker with the lowest worker index, which does the node's background work. */
   isMaintenanceWorker(): boolean;
 
-  /** Closes all connections and gives the place back. Open regions are sealed. */
+  /** Closes all connections and gives the worker index back. Open regions are sealed. */
   close(): void;
   /** Ends as if the worker's process had been killed and reaped. The simulator runs all nodes in one process. */
   abandon(): void;
@@ -394,13 +394,13 @@ export interface LinkResponse {
   readonly status: number;
   readonly extras: Buffer;
   readonly value: Buffer;
-  /** Only in the answer to stream(). */
+  /** Only in the response to stream(). */
   readonly report?: StreamReport;
 }
 
 export interface Pulse {
   readonly pid: number;
-  /** Grows with every chunk that the worker runs, and at least twice a second. */
+  /** Grows with every block of input that the worker runs, and at least twice a second. */
   readonly beat: number;
   /** The worker has been silent for a second, and others may wait for a segment that it has locked. */
   readonly holdsLock: boolean;
@@ -415,7 +415,7 @@ export interface NativeArena extends NativeQuotas, NativeRefusedCommands {
   /** The path by which other processes can open the memory while this one lives: `/proc/PID/fd/N`, or the file. */
   readonly path: string;
   worker(): NativeWorker;
-  /** Declares the process `pid` dead: its locks are scrubbed, its regions sealed. Returns the places freed. */
+  /** Declares the process `pid` dead: its locks are scrubbed, its regions sealed. Returns the worker indexes freed. */
   reap(pid: number): number;
   /** Slots of this memory, and slots of a segment: 16,384 and 16 in production. */
   readonly slots: number;

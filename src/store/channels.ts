@@ -1,6 +1,6 @@
 /** The part of the addon that is about the feeds of channels (native/server/channels/sources.h). */
 
-/** The id of a source is a node's number, or this plus the place of another worker of the same node. */
+/** The id of a source is a node's number, or this plus the index of another worker of the same node. */
 export const SIBLING = 0x10000;
 
 /** Native code wants a feed from this source. */
@@ -20,9 +20,9 @@ export interface NativeChannels {
   feedUp(connection: number, source: number): boolean;
   /** `isOld`: the node's release has no channels. */
   feedFailed(source: number, isOld: boolean): void;
-  /** Opens a connection to the worker at this place, if sockets are served. -1: it could not be opened. */
+  /** Opens a connection to the worker with this index, if sockets are served. -1: it could not be opened. */
   dialSibling(workerIndex: number): number;
-  /** Without sockets: lets the other workers expect a feed from this one, or no longer. Returns its place. */
+  /** Without sockets: lets the other workers expect a feed from this one, or no longer. Returns its worker index. */
   showServing(isServing: boolean): number;
   /** As connect(false), for a feed that a sibling has opened. */
   connectSibling(): number;

@@ -26,7 +26,7 @@ export interface Carried {
   readonly bytes: Buffer;
 }
 
-/** What a worker reports to JavaScript, besides answers on links. Connections that ended come first. */
+/** A worker's reports to JavaScript, besides responses on links. Connections that ended come first. */
 export interface WorkerNews {
   readonly ended: readonly EndedConnection[];
   readonly frames: readonly ControlFrame[];
@@ -60,7 +60,7 @@ export interface ConnectionCounts {
   readonly delivered: number;
   readonly messageGaps: number;
   readonly redisCommands: number;
-  /** Reads of Redis clients that replicas answered, once for each slot of a command. */
+  /** Reads of Redis clients that replicas served, once for each slot of a command. */
   readonly redisDegradedReads: number;
   readonly redisWritesRepeated: number;
   readonly redisWritesUncertain: number;
@@ -86,7 +86,7 @@ export interface WorkerTraffic {
   readonly keys: readonly { readonly slot: number; readonly key: Buffer; readonly isOwn: boolean }[];
 }
 
-/** A frame that JavaScript answers: hello, topology, subscribe, stats. Buffers are copies. */
+/** A frame that JavaScript responds to: hello, topology, subscribe, stats. Buffers are copies. */
 export interface ControlFrame {
   readonly connection: number;
   /** Number of the node at the other end; 0: a client, or a connection without a hello. */

@@ -26,7 +26,7 @@ export interface NativeForwarding {
   forward(connection: number, nodeNumber: number, features: number): void;
   /** Sets how long Redis commands wait for a leader, and forwarding connections for a silent node. */
   setFailoverMs(ms: number): void;
-  /** Sends a client's control frame, with the client's id, to that node. The answer goes to the client. */
+  /** Sends a client's control frame, with the client's id, to that node. The response goes to the client. */
   relay(connection: number, frame: Uint8Array): void;
 
   /** To be called before the first Redis client connects. */
@@ -39,6 +39,6 @@ export interface NativeForwarding {
   gateFeatures(withoutScripts: Uint8Array, withoutSortedSets: Uint8Array, withoutLargeSortedSets: Uint8Array): void;
   /** As connect(false), for a Redis client. */
   connectRedis(): number;
-  /** Answers a LOGIN with the text of an error, or with no bytes and the user's rights as in greet(). */
+  /** Responds to a LOGIN with the text of an error, or with no bytes and the user's rights as in greet(). */
   login(connection: number, refusal: Uint8Array, roles?: number, prefixes?: Uint8Array): void;
 }

@@ -1,7 +1,7 @@
 /** The native worker's interface for heartbeats (native/server/sessions/heartbeats.h). */
 import type { SlotBits } from './slots.js';
 
-/** The last answer to a heartbeat on a link. */
+/** The last response to a heartbeat on a link. */
 export interface HeartbeatResponse {
   readonly connection: number;
   readonly nodeNumber: number;
@@ -19,19 +19,19 @@ export interface HeartbeatResponse {
 export interface HeartbeatNews {
   /** Heartbeats that name another epoch than before or a newer one than this node's, or whose sender is not met yet. */
   readonly heard: readonly { readonly nodeNumber: number; readonly epoch: number }[];
-  /** Answers that are the first on their links, differ from the one before, are lacking, or name a newer epoch. */
+  /** Responses that are the first on their links, differ from the one before, are lacking, or name a newer epoch. */
   readonly responses: readonly HeartbeatResponse[];
 }
 
 export interface LinkReading {
   /** This worker's link to the peer; -1: there is none. */
   readonly connection: number;
-  /** Answers on that link: all, and those to heartbeats. */
+  /** Responses on that link: all, and those to heartbeats. */
   readonly responses: number;
   readonly roundTrips: number;
   /** Of the last heartbeat. */
   readonly roundTripMs: number;
-  /** The age of the oldest unanswered heartbeat, or write of any worker. */
+  /** The age of the oldest outstanding heartbeat, or write of any worker. */
   readonly waitedMs: number;
   /** The age of the oldest write that the peer lacks, sent or not. */
   readonly owedMs: number;
@@ -41,14 +41,14 @@ export interface LinkReading {
 
 export interface NativeHeartbeats {
   readLink(nodeNumber: number): LinkReading;
-  /** From now on native code answers heartbeats, in the name of this incarnation of the arena. */
+  /** From now on native code responds to heartbeats, in the name of this incarnation of the arena. */
   beginHeartbeats(incarnation: bigint): void;
   /**
    * Sends the heartbeats that are due, and shows that JavaScript runs: after five seconds without a pulse, the peers'
-   * links to this worker are closed. Undefined: no answer is late. `silent`: peers whose links are to be hung up.
+   * links to this worker are closed. Undefined: no response is late. `silent`: peers whose links are to be hung up.
    */
   pulse(): { readonly silent: readonly number[] } | undefined;
   takeHeartbeatNews(): HeartbeatNews | undefined;
-  /** How far the machines' clocks are ahead of this one's, for the peers that have answered on their present links. */
+  /** How far the machines' clocks are ahead of this one's, for the peers that have responded on their present links. */
   clockOffsets(): { readonly nodeNumber: number; readonly aheadMs: number }[];
 }

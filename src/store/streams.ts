@@ -38,7 +38,7 @@ export interface StreamOrder extends StreamSpeed {
   readonly portions: readonly Portion[];
   /** Send only the items that have hits. */
   readonly isHotOnly: boolean;
-  /** Send no batch before the probe is answered. */
+  /** Send no batch before the probe has its response. */
   readonly awaitsProbe: boolean;
   readonly from: WalkPosition;
 }

@@ -6,7 +6,7 @@ export async function readBody(message: IncomingMessage, bytesMax: number, tooLa
   if (Number(message.headers['content-length'] ?? 0) > bytesMax) throw tooLarge();
   const chunks: Buffer[] = [];
   let bytes = 0;
-  // Leaving the loop by an exception would destroy the socket, and with it the answer to a request.
+  // Leaving the loop by an exception would destroy the socket, and with it the response to a request.
   const body = message.iterator({ destroyOnReturn: false });
   for await (const chunk of body as AsyncIterable<Buffer>) {
     bytes += chunk.length;

@@ -20,7 +20,7 @@ interface Step {
 }
 
 export class ReuseModel {
-  /** Reads that the node has missed, and a memory without limit would have answered. */
+  /** Reads that the node has missed, and a memory without limit would have served. */
   readonly missed: number;
   /** Hits of items whose age is unknown, such as those that came with a join. */
   readonly inherited: number;

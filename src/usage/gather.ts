@@ -39,7 +39,7 @@ export interface UsageOptions extends Omit<Grouping, 'shown'> {
   readonly deadlineMs?: number | undefined;
 }
 
-/** @throws HengeError if no node answers, unless that is because of its release */
+/** @throws HengeError if no node responds, unless that is because of its release */
 export async function readUsage(
   cluster: Pick<Henge, 'topology' | 'operate'>,
   options: UsageOptions = {},
@@ -63,7 +63,7 @@ export async function readUsage(
     );
   const present = members.filter(({ state }) => state !== 'away');
   const departed = await awaitPresent(cluster, new Map(present.map(({ name }) => [name, ask(name)])));
-  // A member that went away may still answer while the misses are explained.
+  // A member that went away may still respond while the misses are explained.
   const responses = new Map(arrived);
   const failure = [...failures.values()].find((error) => !isOfOldRelease(error));
   if (responses.size === 0 && failure !== undefined) throw failure;

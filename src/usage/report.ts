@@ -47,7 +47,7 @@ export interface UsageFigures {
   readonly reads: number;
   readonly readsPerSecond: number;
   readonly hits: number;
-  /** The part of `hits` that near caches answered. */
+  /** The part of `hits` that near caches served. */
   readonly nearHits: number;
   readonly hitRatio: number | null;
   /** Numbers of reads. */

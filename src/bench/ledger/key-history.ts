@@ -103,7 +103,7 @@ export class KeyHistory {
     return found < since.number ? 'behind' : 'foreign';
   }
 
-  /** Judges the answer of an increment that overlapped no other change, and takes it as the count from now on. */
+  /** Judges the result of an increment that overlapped no other change, and takes it as the count from now on. */
   added(response: State): Judgement {
     const judgement = this.judge(response === undefined ? undefined : response - 1);
     this.accept(response);

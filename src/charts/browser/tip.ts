@@ -19,7 +19,7 @@ export class Tip {
     frame.append(this.#box);
   }
 
-  /** `at` is the pointer's place in the frame. */
+  /** `at` is the pointer's position in the frame. */
   show(at: { x: number; y: number }, title: string, rows: readonly TipRow[]): void {
     const box = this.#box;
     box.replaceChildren(part('strong', '', title), ...rows.map(rowOf));

@@ -33,7 +33,7 @@ export type Purpose = 'authority' | 'node' | 'client';
 
 export interface Wish extends Identity {
   readonly purpose: Purpose;
-  /** IP addresses and host names, for which a node may answer. */
+  /** IP addresses and host names, for which a node may respond. */
   readonly hosts: readonly string[];
   readonly from: Date;
   readonly until: Date;

@@ -55,7 +55,7 @@ async function statisticsOf(address: Address, access: Access): Promise<string | 
   const server = new Server(address, access, () => {});
   try {
     const text = await server.info('commandstats');
-    // A proxy may answer without the section.
+    // A proxy may respond without the section.
     return /^(# Commandstats|cmdstat_)/m.test(text ?? '') ? text : undefined;
   } catch (error) {
     if (error instanceof Failure) return undefined;

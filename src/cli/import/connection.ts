@@ -14,7 +14,7 @@ export type Word = string | Buffer;
 /** The source cannot be read now, and may be later. */
 export class Broken extends Failure {}
 
-/** The server has answered a command with an error that waiting does not mend. */
+/** The server has responded to a command with an error that waiting does not mend. */
 export class Refused extends Failure {
   constructor(
     message: string,

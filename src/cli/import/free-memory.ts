@@ -10,7 +10,7 @@ const USABLE = 0.9;
 export class Room {
   /** Items that the nodes have evicted since the start. */
   evicted = 0;
-  /** The counter of each node when it last answered. */
+  /** The counter of each node when it last responded. */
   readonly #evictions = new Map<string, number>();
 
   private constructor(
@@ -52,7 +52,7 @@ export class Room {
     }
   }
 
-  /** Updates `evicted`. A cluster that does not answer is the copier's to report. */
+  /** Updates `evicted`. A cluster that does not respond is the copier's to report. */
   async look(): Promise<void> {
     const report = await readCluster(this.cluster).catch(() => undefined);
     if (report !== undefined) this.#count(report);

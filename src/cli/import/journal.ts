@@ -122,7 +122,7 @@ export class Journal implements Disposable {
     this.#records++;
   }
 
-  /** Resolves when all notes so far are in the file. The callers of one turn share a write. */
+  /** Resolves when all notes so far are in the file. The callers of one event-loop iteration share a write. */
   flushed(): Promise<void> {
     this.#flushed ??= new Promise((resolve) => setImmediate(resolve)).then(() => {
       this.#flushed = undefined;

@@ -11,7 +11,7 @@
 import type { Version } from '../../protocol/index.js';
 import type { SourceKey } from './selection.js';
 
-/** The place of an entry, in units of ALIGNMENT; never 0. Valid until `prune`. */
+/** The position of an entry, in units of ALIGNMENT; never 0. Valid until `prune`. */
 export type LedgerEntry = number;
 
 const [DATABASE_AT, CONFLICT_AT, INTENT_AT, VERSION_AT, CHECKSUM_AT, EXPIRY_AT] = [2, 4, 5, 9, 23, 27];
@@ -39,7 +39,7 @@ export const millisecondsOf = (version: Version): number => Number.parseInt(vers
 export class Ledger {
   size = 0;
   #blocks: Buffer[] = [];
-  /** Units in use of each chunk. The first unit stays free, so that no entry is 0. */
+  /** Units in use of each block. The first unit stays free, so that no entry is 0. */
   #ends: number[] = [];
   /** Pairs of a hash and an entry. */
   #table = new Uint32Array(2 * SLOTS_MIN);
@@ -193,7 +193,7 @@ export class Ledger {
     return this.#blockOf(entry).readUInt16LE(offsetOf(entry));
   }
 
-  /** The place of the key in the table, or the free one that it would get. */
+  /** The position of the key in the table, or the free one that it would get. */
   #placeOf(key: SourceKey, hash: number): number {
     const table = this.#table;
     for (let place = (hash << 1) & (table.length - 1); ; place = (place + 2) & (table.length - 1)) {
@@ -233,7 +233,7 @@ export class Ledger {
 const offsetOf = (entry: LedgerEntry): number => (entry & (BLOCK_UNITS - 1)) * ALIGNMENT;
 const unitsOf = (nameBytes: number): number => Math.ceil((NAME_AT + nameBytes) / ALIGNMENT);
 
-/** FNV-1a, with the high bits folded into the low ones, which choose the place. */
+/** FNV-1a, with the high bits folded into the low ones, which choose the position. */
 function hashOf({ database, name }: SourceKey): number {
   let hash = Math.imul(0x811c9dc5 ^ database, 0x01000193);
   const length = Math.min(name.length, NAME_BYTES_MAX);

@@ -39,7 +39,7 @@ export class Pass {
     this.#entries = parts.ledger.entries();
   }
 
-  /** Undefined at the end. An empty round lets changes and the stop have their turn. @throws Broken, Refused */
+  /** Undefined at the end. An empty round lets changes and the stop run. @throws Broken, Refused */
   async next(): Promise<SourceKey[] | undefined> {
     const { roundKeys, adapterKeys } = this.parts;
     if (this.#round !== undefined) return this.#round.filter((key) => adapterKeys.withAlias(key).some(this.#isDue));

@@ -142,7 +142,7 @@ export class Run {
       try {
         return await this.#work();
       } catch (error) {
-        // A source that never answered is more likely a wrong address than an outage.
+        // A source that never responded is more likely a wrong address than an outage.
         if (!(error instanceof Broken) || this.#seen === undefined) throw error;
         this.#judgeBreak(error);
       } finally {

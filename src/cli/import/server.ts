@@ -43,7 +43,7 @@ export class Server {
     this.#tracker ??= this.#open(0);
     const tracker = await this.#tracker;
     if (isFirst) await changes.listenTo(tracker);
-    // Redis sends its messages at the end of a turn of its loop, so the first reply may overtake some.
+    // Redis sends its messages at the end of an event-loop iteration, so the first reply may overtake some.
     await tracker.call('ping');
     await tracker.call('ping');
   }

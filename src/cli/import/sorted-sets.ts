@@ -14,7 +14,7 @@ const SMALL_MEMBERS_MAX = 1_024;
 /** A member's score and length. */
 export const MEMBER_BYTES = 12;
 
-/** The size of the sets that every node can read. A node that does not answer may be an old one. */
+/** The size of the sets that every node can read. A node that does not respond may be an old one. */
 export async function membersMaxIn(cluster: Henge): Promise<number> {
   const nodes = (await cluster.topology()).members.filter(({ state }) => state !== 'gone');
   const responses = await Promise.allSettled(nodes.map(({ name }) => cluster.stats(name)));

@@ -14,7 +14,7 @@
  *
  * Henge forgets deletes. So a copy that is missing is made again only if Henge shows that no app has deleted it.
  *
- * The answer to a write may be lost, with the connection or with this process. So the write's checksum, its *intent*,
+ * The response to a write may be lost, with the connection or with this process. So the write's checksum, its *intent*,
  * goes into the state file first, and an unknown version with that checksum is the import's own.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -326,7 +326,7 @@ export class Writer {
     return item === undefined ? 'deleted' : 'written';
   }
 
-  /** Recognizes the import's own write, whose answer was lost. */
+  /** Recognizes the import's own write, whose response was lost. */
   #recover(entry: LedgerEntry, held: Held): void {
     const intent = this.parts.ledger.intentOf(entry);
     if (intent === NO_INTENT || intent !== (held.isPresent ? checksumOf(held) : DELETION)) return;

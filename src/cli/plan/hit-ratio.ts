@@ -2,7 +2,7 @@
  * Predicts the hit ratio after a change, from the cluster's curve (usage/curve.ts). Pure.
  *
  * Nodes, weights and the replication factor all change one thing: the memory that a node has for each of its copies of
- * slots. That gives its place on the curve, and it counts by the share of the slots that it leads.
+ * slots. That gives its position on the curve, and it counts by the share of the slots that it leads.
  */
 import { sumOf } from '../../usage/figures.js';
 import type { CurvePoint, UsageNote, UsageReport } from '../../usage/report.js';

@@ -1,7 +1,7 @@
 /**
  * Predicts the nodes' protected shares after a change of members, and after a death that follows it. Pure.
  *
- * A node that joins, or does not answer, is taken to have the smallest share of the others.
+ * A node that joins, or does not respond, is taken to have the smallest share of the others.
  */
 
 import { planMovement, publishTable, type RingMember, type SlotTable } from '../../ring/index.js';

@@ -1,6 +1,6 @@
 /**
- * Gives turns at an even rate to all callers that ask for them. Turns that were missed while every caller waited for
- * the cluster are not made up for: a burst afterwards would distort the latencies.
+ * Gives permits at an even rate to all callers that ask for them. Permits that were missed while every caller waited
+ * for the cluster are not made up for: a burst afterwards would distort the latencies.
  */
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -21,12 +21,12 @@ export class Pace {
     setMaxListeners(0, signal);
   }
 
-  /** Resolves when it is the caller's turn: true, or false when there are no more turns. */
+  /** Resolves to true when the caller gets a permit, or to false when there are no more permits. */
   async permit(): Promise<boolean> {
     const now = performance.now();
     this.#dueMs = Math.max(this.#dueMs + this.#intervalMs, now - BEHIND_MS_MAX);
     const waitMs = this.#dueMs - now;
-    // An abort rejects the sleep; the next line then ends the turns.
+    // An abort rejects the sleep; the next line then ends the permits.
     if (waitMs >= 1) await sleep(waitMs, undefined, { signal: this.signal }).catch(() => undefined);
     return !this.signal.aborted;
   }

@@ -62,7 +62,7 @@ const TICK_MS = 10;
 const TICK_SLACK_MS = 5;
 
 /**
- * Measures pauses of this process: the operating system ran others, or garbage was collected. An answer that arrives
+ * Measures pauses of this process: the operating system ran others, or garbage was collected. A response that arrives
  * during a pause looks slow from here although it was not, so pauses are subtracted from the waiting time.
  */
 export class Stalls implements Disposable {

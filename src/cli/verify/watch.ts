@@ -2,14 +2,14 @@
  * Watches the cluster while `henge verify` runs: whether it is changing, and whether nodes evict items.
  *
  * The cluster is polled twice a second. A change is a new epoch, a member whose state is not `in`, or a node that does
- * not answer. The clients report lost connections and degraded reads at once.
+ * not respond. The clients report lost connections and degraded reads at once.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Henge } from '../../client/index.js';
 import { type ClusterReport, readCluster } from '../report.js';
 
 const POLL_INTERVAL_MS = 500;
-/** Nodes answer within milliseconds. After this time one of them is silent, and the report waits for its deadline. */
+/** Nodes respond within milliseconds. After this time one of them is silent, and the report waits for its deadline. */
 const SILENT_MS = 1_000;
 /** A node that uses less of its memory has no reason to evict. Its evictions excuse no missing key. */
 const FULL_SHARE = 0.5;
@@ -62,7 +62,7 @@ export class Watch {
     return hasChanged;
   }
 
-  /** Whether a full node has evicted anything since the start. Reads new figures for the answer. */
+  /** Whether a full node has evicted anything since the start. Reads new figures for the result. */
   async hasEvicted(): Promise<boolean> {
     await this.#reading;
     await this.#read();
@@ -89,7 +89,7 @@ export class Watch {
     this.#reading = readCluster(this.cluster)
       .then(
         (report) => this.#take(report),
-        // No node answers, which is a change if anything is. Calls that fail meanwhile are counted elsewhere.
+        // No node responds, which is a change if anything is. Calls that fail meanwhile are counted elsewhere.
         () => this.#see(true),
       )
       .finally(() => {

@@ -2,9 +2,10 @@
  * One writer of `henge verify`. It alone writes its keys, one call at a time, reads them back, and judges what it
  * finds.
  *
- * Half of its turns read a key; the other half change a key and then read it. After a change of unknown outcome the key
- * is only read until that change can no longer run: its history relies on it. A wrong value is read again a few
- * times: if it becomes right it was stale, otherwise it is lost. Time, random numbers and the clients are passed in.
+ * With half of its permits it reads a key; with the others it changes a key and then reads it. After a change of
+ * unknown outcome the key is only read until that change can no longer run: its history relies on it. A wrong value is
+ * read again a few times: if it becomes right it was stale, otherwise it is lost. Time, random numbers and the clients
+ * are passed in.
  */
 
 import { type Change, type Judgement, KeyHistory, type State } from '../../bench/ledger/index.js';
@@ -42,10 +43,13 @@ export type AwaitPermit = () => Promise<boolean>;
 /** Reads of a wrong value before it counts as lost. They take half a second, far longer than any replica may lag. */
 const LOOKS = 5;
 const LOOK_INTERVAL_MS = 100;
-/** Reads without an answer before the last value seen decides. */
+/** Reads without a response before the last value seen decides. */
 const FAILED_LOOKS_MAX = 50;
 
-/** Unanswered keys in a row after which the final check ends: the cluster is gone, and each key costs a deadline. */
+/**
+ * Consecutive keys without a response after which the final check ends: the cluster is gone, and each key costs a
+ * deadline.
+ */
 const UNREAD_IN_ROW_MAX = 10;
 
 /** Shares of the changes to an existing register. */
@@ -82,7 +86,7 @@ export class Writer {
     }));
   }
 
-  /** Writes every key once, as long as there are turns. */
+  /** Writes every key once, as long as there are permits. */
   async fill(permit: AwaitPermit): Promise<void> {
     for (const key of this.#keys) {
       if (!(await permit())) return;
@@ -90,7 +94,7 @@ export class Writer {
     }
   }
 
-  /** Writes and reads keys at random, as long as there are turns. */
+  /** Writes and reads keys at random, as long as there are permits. */
   async run(permit: AwaitPermit): Promise<void> {
     while (await permit()) {
       const key = this.#keys[Math.floor(this.world.random() * this.#keys.length)] as OwnKey;
@@ -171,7 +175,7 @@ export class Writer {
       await this.#conclude(key, judgement, outcome.value === undefined ? undefined : outcome.value - 1, expected);
   }
 
-  /** Reads a key and judges its value. False if there was no answer. */
+  /** Reads a key and judges its value. False if there was no response. */
   async #look(key: OwnKey): Promise<boolean> {
     const outcome = await this.#call('read', () => this.clients.reader.getEntry(key.name));
     if (outcome.kind === 'failed') return false;

@@ -3,7 +3,7 @@
  *
  * A few seconds cost nothing: a new version is always above those that the node has met, and expiry is converted from
  * clock to clock. But a clock that is off by minutes may jump back by as much. And after a leader with such a clock,
- * take-overs send more than they need until the other clocks have caught up. So such a node keeps its copies, and does
+ * failovers send more than they need until the other clocks have caught up. So such a node keeps its copies, and does
  * not lead.
  */
 

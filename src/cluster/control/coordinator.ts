@@ -14,10 +14,10 @@
  * they lack while it still lives. It is expected back. If its memory is in a file, its stand-ins get no old items
  * before the rejoin window is over.
  *
- * Death for good. A member that is away for longer than its grace is `gone`: the next members in its rows take its
- * place, and changes of the list of members go on without it. An operator can say so earlier (`henge remove`). While
- * any node reports that acknowledged writes may be missing, or a present one has not reported, the coordinator waits
- * for as long as the rejoin window, because the missing member may have the only copy.
+ * Death for good. A member that is away for longer than its grace is `gone`: the next members in its replica sets take
+ * its place, and changes of the list of members go on without it. An operator can say so earlier (`henge remove`).
+ * While any node reports that acknowledged writes may be missing, or a present one has not reported, the coordinator
+ * waits for as long as the rejoin window, because the missing member may have the only copy.
  *
  * Return. A member that was away and lives again is `returning`. So is a member whose memory is not the known one: it
  * has restarted empty. Returning members are restored once they report, in this very epoch, that they are in sync. A
@@ -199,7 +199,7 @@ function nextEpoch(known: Known, dead: readonly string[], nowMs: number): EpochR
     const isHolder = current.base.some((member) => member.name === name) && !current.away.includes(name);
     if (current.next !== undefined && isHolder) return false;
     if (known.members.get(name)?.wanted === 'gone') return true;
-    // A member that is still stopping answers the nodes that take over from it, and may be this one.
+    // A member that is still stopping responds to the nodes that take over from it, and may be this one.
     if (known.alive.get(name)?.isResting === true || !isOverdue(name)) return false;
     return !mayMissWrites(known) || awayMs(name) >= known.rejoinWindowMs;
   };

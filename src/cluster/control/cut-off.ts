@@ -8,7 +8,7 @@
  * coordinator that is cut off loses its role with its lease. A report counts against both ends of the link: a node that
  * reaches nobody has only broken links, and each of the others has one.
  *
- * A link is broken at once if both ends agree: one gets no answers, and the other receives nothing. A node that is
+ * A link is broken at once if both ends agree: one gets no responses, and the other receives nothing. A node that is
  * paused agrees to nothing, and one on a full link receives bytes. Failed dials need no agreement, and take longer.
  *
  * The node comes back like any other, when the coordinator's probe reaches it. It waits longer after each time, because
@@ -56,14 +56,14 @@ export function memberCutOff(links: Links, mustAgree = false): string | undefine
 
 /**
  * A node that is cut off from the registry too cannot report its links there. It has no lease then, so the coordinator
- * probes it, and its answer must show that it reaches most of these members. Empty if that is not asked of it.
+ * probes it, and its response must show that it reaches most of these members. Empty if that is not asked of it.
  */
 export function peersToReach(name: string, links: Links): readonly string[] {
   const present = links.alive.has(name) ? [] : presentIn(links);
   return present.length > 1 && keepsCopiesWithout(name, links) ? present : [];
 }
 
-/** The members that this one answers, but whose links from it bring nothing. They know that before it does. */
+/** The members that this one responds to, but whose links from it bring nothing. They know that before it does. */
 export function peersDeafTo(name: string, { alive }: Links): readonly string[] {
   const deaf = [...alive.values()].filter(
     ({ unheard, unanswered }) => unheard?.includes(name) && !unanswered?.includes(name),
@@ -71,7 +71,7 @@ export function peersDeafTo(name: string, { alive }: Links): readonly string[] {
   return deaf.map((record) => record.name);
 }
 
-/** Whether most present members get no answers from this one. */
+/** Whether most present members get no responses from this one. */
 export function isSilentToMost(name: string, links: Links): boolean {
   const others = presentIn(links).filter((other) => other !== name);
   return 2 * others.filter((other) => links.alive.get(other)?.unanswered?.includes(name)).length > others.length;
@@ -140,7 +140,7 @@ export class CutOff {
     const { atMs = 0, forMs = 0 } = this.#last ?? {};
     if (isPresent) return nowMs - atMs >= UNNOTICED_MS_MAX + this.parts.ttlMs;
     const { unreachable, unanswered = [] } = this.parts.member.copies;
-    // A node that was given up has no links, so nothing would ever be answered.
+    // A node that was given up has no links, so no response would ever come.
     const failing = current.away.includes(this.parts.self) ? [...unreachable, ...unanswered] : unreachable;
     return nowMs - atMs >= forMs && !failing.some((name) => alive.has(name));
   }

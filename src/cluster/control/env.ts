@@ -8,7 +8,7 @@ import type { Quota } from '../quotas.js';
 import type { MemberRecord, TopologyView } from '../records.js';
 import type { Guard, RecordKey, RegistryRecord, Revision } from '../registry.js';
 
-/** A worker's answer to a probe of its node. */
+/** A worker's response to a probe of its node. */
 export const ProbeResponse = z.object({
   incarnation: z.string(),
   epoch: z.number(),
@@ -23,7 +23,7 @@ export const ProbeResponse = z.object({
 export type ProbeResult = Readonly<z.infer<typeof ProbeResponse>> | 'refused' | 'silent';
 
 export interface ControlLease {
-  /** As `Lease.hold`; undefined when the registry did not answer. */
+  /** As `Lease.hold`; undefined when the registry did not respond. */
   hold(
     key: RecordKey,
     value: { readonly name: string; readonly incarnation?: string },
@@ -43,16 +43,16 @@ export interface ControlEnv {
   clearTimer(timer: Timer): void;
 
   get(key: RecordKey, done: (found: { readonly record?: RegistryRecord } | undefined) => void): void;
-  /** As `Registry.list`; undefined when the registry did not answer. */
+  /** As `Registry.list`; undefined when the registry did not respond. */
   list(prefix: string, done: (records: readonly RegistryRecord[] | undefined) => void): void;
   /**
-   * As `Registry.put`. `done` gets undefined too when the registry did not answer, and may have made the change
+   * As `Registry.put`. `done` gets undefined too when the registry did not respond, and may have made the change
    * nevertheless.
    */
   put(request: RegistryRecord & { readonly guard?: Guard }, done: (revision: Revision | undefined) => void): void;
   /** Calls `lost` at most once, and only for a lease that it has passed to `done`. */
   openLease(ttlMs: number, lost: () => void, done: (lease: ControlLease | undefined) => void): void;
-  /** As `Registry.endLease`; undefined when the registry did not answer. */
+  /** As `Registry.endLease`; undefined when the registry did not respond. */
   endLease(held: Guard, done: (isEnded: boolean | undefined) => void): void;
 
   /** Asks a worker of the member's node, over its data port. Each round trip has `timeoutMs`. */

@@ -114,7 +114,7 @@ export class Leases {
   }
 }
 
-/** The answer to a probe that shows a member to be fit. */
+/** The response to a probe that shows a member to be fit. */
 export interface Expectation {
   readonly member: MemberRecord;
   readonly incarnation: string;
@@ -129,7 +129,7 @@ export interface Expectation {
   readonly tries: number;
 }
 
-/** The record of a member that has none. It has no address, and so does not answer. */
+/** The record of a member that has none. It has no address, and so does not respond. */
 export const neverStarted = (name: string): MemberRecord => ({
   name,
   number: 0,
@@ -157,7 +157,7 @@ export class Prober {
     this.asked.clear();
   }
 
-  /** Probes all of them at once; `done` when the last one has answered or is given up. */
+  /** Probes all of them at once; `done` when the last one has responded or is given up. */
   start(expected: readonly Expectation[], done: () => void): void {
     const startedAtMs = this.env.monoMs();
     const isInARow = this.last !== undefined && startedAtMs - this.last.finishedAtMs < 2 * ROUND_FRESH_MS;

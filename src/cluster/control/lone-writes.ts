@@ -6,7 +6,7 @@
 import { MemberRecord, memberKey } from '../records.js';
 import type { ControlEnv } from './env.js';
 
-/** Older epochs matter little: a gap in a later one makes the same items stale. */
+/** Older epochs matter little: a later one that is uncovered makes the same items stale. */
 const EPOCHS_MAX = 16;
 
 export class LoneWrites {

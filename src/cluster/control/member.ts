@@ -23,9 +23,9 @@ import { isClockOff } from './clock.js';
 import type { ControlEnv, ControlLease } from './env.js';
 import { Silence } from './silence.js';
 
-/** Pause after a request that the registry refused or did not answer. */
+/** Pause after a request that the registry refused or did not respond to. */
 const RETRY_MS = 500;
-/** Part of a lease's life by which the fence falls early: a worker may pause between clock and answer. */
+/** Part of a lease's life by which the fence falls early: a worker may pause between clock and response. */
 const FENCE_MARGIN = 0.1;
 /**
  * Part of a lease's life that is left when a renewal is overdue. Leases of nodes that fail together end so far apart.
@@ -99,7 +99,7 @@ export class Member {
     return this.#published !== undefined;
   }
 
-  /** False also if the registry does not answer: others may find that this node's lease has ended. */
+  /** False also if the registry does not respond: others may find that this node's lease has ended. */
   get hasLease(): boolean {
     return this.isListed && this.#lease !== undefined && this.env.monoMs() < this.#lease.validUntilMs;
   }
@@ -130,7 +130,7 @@ export class Member {
     this.step();
   }
 
-  /** Shows the node's claim to the turn to stop (stop-permit.ts), or withdraws it. */
+  /** Shows the node's claim to the stop permit (stop-permit.ts), or withdraws it. */
   claimStop(id: number | undefined): void {
     this.#stopClaim = id;
     this.step();
@@ -297,7 +297,7 @@ export class Member {
     this.#hold(lease, aliveKey(record.name), record, (isHeld) => {
       if (isHeld) this.#onName(record);
       else if (isHeld === false) this.#onNameHeld();
-      // The registry may have taken the record although no answer came, so it is written again in any case.
+      // The registry may have taken the record although no response came, so it is written again in any case.
       else if (this.isListed) this.#published = '';
       return isHeld === true;
     });
@@ -340,7 +340,7 @@ export class Member {
   ): void {
     this.#isAsking = true;
     lease.hold(key, value, (isHeld) => {
-      // An answer that comes after the lease has ended says nothing about the next lease.
+      // A response that comes after the lease has ended says nothing about the next lease.
       if (this.#lease !== lease) return;
       this.#isAsking = false;
       if (onResponse(isHeld)) this.step();

@@ -15,8 +15,8 @@
  * that come together make one change and not several. A node joins only if the coordinator can reach it: otherwise the
  * change would never end, and clients would ask the node in vain. It also needs room in the cluster (capacity.ts).
  *
- * A change is suspended while a member of the new list is absent, because new rows have no stand-ins (rule 32). Nodes
- * and clients see it as cancelled, so slots go back to their old rows. Receivers keep what they have.
+ * A change is suspended while a member of the new list is absent, because new replica sets have no stand-ins (rule 32).
+ * Nodes and clients see it as cancelled, so slots go back to their old replica sets. Receivers keep what they have.
  *
  * Dead members hold nothing up. A member that is `gone` in the epoch takes no part, so a change begins, goes on and
  * ends without it. The next change removes it from the list. A node that comes back under such a name waits until then,
@@ -134,7 +134,7 @@ function changeToBegin(known: Candidates): Partial<EpochRecord> | undefined {
   return isSwapDue ? { next: base, nextLeaders: known.swap?.leaders } : undefined;
 }
 
-/** The last place among the copies depends on the factor, so nobody is demoted during a step of it. */
+/** The last position among the copies depends on the factor, so nobody is demoted during a step of it. */
 const wantedDemoted = (known: Candidates): readonly string[] =>
   stepToBegin(known) === undefined ? (known.wish?.demoted ?? []) : [];
 
@@ -220,8 +220,8 @@ function isDone({ topology: { current }, alive }: Candidates): boolean {
 }
 
 /**
- * Whether a demotion has nothing left to move, because its members are returning and so come last in their rows anyway.
- * It must not wait for them: on a full link their return does not end, and afterwards they would lead again.
+ * Whether a demotion has nothing left to move, because its members are returning and so come last in their replica sets
+ * anyway. It must not wait for them: on a full link their return does not end, and afterwards they would lead again.
  */
 function isDemotedByReturn({ topology: { current }, alive }: Candidates): boolean {
   const { epoch, away, returning, demoted = [], nextDemoted = [] } = current;

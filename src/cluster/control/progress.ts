@@ -1,6 +1,6 @@
 /**
- * How far a change of the list of members has come. The rows say which slots must change, and every node reports how
- * many it still has to hand over or settle.
+ * How far a change of the list of members has come. The replica sets say which slots must change, and every node
+ * reports how many it still has to hand over or settle.
  *
  * Every node can tell, because all of them see each other's alive records. A node that has not reported in the current
  * epoch counts as not having begun. The remaining time follows from the bytes that are left and the mean pace. The pace
@@ -64,7 +64,7 @@ export interface NodeProgress extends Pick<AliveRecord, 'name' | 'handOvers' | '
   /** The epoch of the report. A report from an older epoch is not counted. null: there is none. */
   readonly epoch: number | null;
   readonly droppedItems: number;
-  /** What operators have asked of the member. Of two answers, the one with the higher `counter` is newer. */
+  /** The operators' requests for the member. Of two responses, the one with the higher `counter` is newer. */
   readonly desired?: { readonly state: MemberRecord['wanted']; readonly weight: number; readonly counter: number };
 }
 

@@ -12,7 +12,7 @@
  * This decides nothing about the topology. The coordinator treats the lease like one that lapsed, and probes the node
  * itself. The coordinator's record is held by the same lease, so a killed coordinator is replaced as quickly.
  *
- * Nodes whose record has no `rebuttals` cannot answer a suspicion, and always keep their lease for its TTL.
+ * Nodes whose record has no `rebuttals` cannot respond to a suspicion, and always keep their lease for its TTL.
  */
 
 import { PROBE_MS_MIN } from '../health/timeouts.js';

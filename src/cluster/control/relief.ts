@@ -13,7 +13,7 @@ const UNHEARD_MS_MAX = 3_000;
 
 type Alive = ReadonlyMap<string, AliveRecord>;
 
-/** Whether the node rests in this epoch, and no other node has a take-over left. Nodes without a lease cannot tell. */
+/** Whether the node rests in this epoch, and no other node has a failover left. Nodes without a lease cannot tell. */
 export const isRelieved = (self: string, view: TopologyView, alive: Alive): boolean =>
   awaitedBy(self, view, alive).length === 0;
 

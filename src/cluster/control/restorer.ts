@@ -12,7 +12,7 @@ import type { RecordKey, Revision } from '../registry.js';
 import type { ControlEnv, Timer } from './env.js';
 import type { PermanentRecords } from './permanent.js';
 
-/** Pause between attempts while the registry does not answer, or other nodes write the same record. */
+/** Pause between attempts while the registry does not respond, or other nodes write the same record. */
 const RETRY_MS = 100;
 const MEMBERS = 'members/';
 const isOfMember = (key: RecordKey): boolean => key.startsWith(MEMBERS);
@@ -74,7 +74,7 @@ export class Restorer {
     this.env.list(MEMBERS, (records) => {
       this.#isAsking = false;
       if (records === undefined) this.#isListDue = true;
-      // The registry did not answer, or the answer may be older than a new doubt.
+      // The registry did not respond, or the response may be older than a new doubt.
       if (this.#isListDue) return this.#retry();
       const found = new Map(records?.map((record) => [record.key, record]));
       this.#settle(...keys.filter((key) => !this.known.take(key, found.get(key))));

@@ -1,6 +1,6 @@
 /**
- * Whether the cluster can spare a node: every other member serves and has all its copies. Pure; stop-permit.ts makes sure
- * that two nodes do not both act on the answer.
+ * Whether the cluster can spare a node: every other member serves and has all its copies. Pure; stop-permit.ts makes
+ * sure that two nodes do not both act on the result.
  *
  * Slots are spread over all pairs of members, so one missing member is an obstacle to every other. That holds with
  * three copies too, where a second stop would leave no quorum. A member that never returns is an obstacle until the

@@ -1,14 +1,14 @@
 /**
- * Gives one node at a time the turn to stop (`henge prepare-stop`).
+ * Gives one node at a time the stop permit (`henge prepare-stop`).
  *
- *   no obstacle ─▶ claim in the alive record ─▶ the registry has it ─▶ read all records, probe all members ─▶ turn
+ *   no obstacle ─▶ claim in the alive record ─▶ the registry has it ─▶ read all records, probe all members ─▶ permit
  *
  * A node writes its claim before it reads the others', so of two that ask at once at least one sees the other. It
  * withdraws, and tries again at its caller's next request; callers pause for a random time. A claim ends with the
  * node's lease, and from then on the missing node is the obstacle (stop-obstacles.ts). It also ends when its time is
  * over, so a caller that never stops the node blocks nobody for good.
  *
- * The node serves as usual throughout, and a signal stops it with or without a turn.
+ * The node serves as usual throughout, and a signal stops it with or without a permit.
  */
 
 import { UNMEASURED_PROBE_MS } from '../health/timeouts.js';
@@ -50,7 +50,7 @@ export class StopPermit {
     private readonly parts: { readonly self: string; readonly member: Member; readonly facts: () => StopFacts },
   ) {}
 
-  /** A caller waits for this node's turn, or has got it. */
+  /** A caller waits for this node's permit, or has got it. */
   get isWanted(): boolean {
     return this.#wantedUntilMs !== undefined;
   }
@@ -95,7 +95,7 @@ export class StopPermit {
     const obstacle = (isAway ? undefined : this.#registryObstacle(whyUnwritable)) ?? obstacleToStop(self, facts);
     const claim = this.#claim;
     if (obstacle !== undefined) {
-      // An earlier caller may be about to use its turn.
+      // An earlier caller may be about to use its permit.
       if (claim?.phase !== 'granted') this.#setClaim(undefined);
       return { mayStop: false, ...obstacle };
     }

@@ -21,7 +21,7 @@ const SAMPLES_CLEARING = 3;
 export interface LinkHealth extends Timing {
   readonly peer: string;
   readonly state: 'well' | 'slow' | 'silent';
-  /** At least the age of what is unanswered. null: no heartbeat was answered yet, or the link is silent. */
+  /** At least the age of what is outstanding. null: no heartbeat has had a response yet, or the link is silent. */
   readonly roundTripMs: number | null;
   /** For how long the peer has lacked a write of this node. */
   readonly lagMs: number;
@@ -30,7 +30,7 @@ export interface LinkHealth extends Timing {
 const rounded = (ms: number): number => Math.round(ms * 100) / 100;
 
 export class LinkMeter {
-  /** For how long the peer has answered nothing, and sent nothing. Both count from the first time that it did. */
+  /** For how long the peer has responded to nothing, and sent nothing. Both count from the first time that it did. */
   noResponseMs = 0;
   unheardMs = 0;
   readonly #responses = new Silence();

@@ -129,7 +129,7 @@ export function verdictWithoutSearch(view: TopologyView, shares: LoadShares, { p
 
 const replicasIn = ({ rf, members }: TopologyView): number => Math.min(rf, members.length) - 1;
 
-/** The reports with only the load that follows a slot's leader. A former leader goes on answering a replica's reads. */
+/** The reports with only the load that follows a slot's leader. A former leader goes on serving a replica's reads. */
 function movableOf(loads: Loads, replicas: number): Loads {
   const [led, read] = [new Map(slotLoadsOf(loads)), new Map(slotLoadsOf(loads, 'replicaReads'))];
   const partOf = (slot: number): number => Math.max(0, 1 - (read.get(slot) ?? 0) / replicas / (led.get(slot) ?? 1));

@@ -76,7 +76,7 @@ interface Leg {
 }
 
 interface Room {
-  /** Undefined until the receiver answers. */
+  /** Undefined until the receiver responds. */
   freeBytes?: number | undefined;
   /** The census that asked. A leg that follows at once uses it, and saves a round trip. */
   census?: Census | undefined;
@@ -124,7 +124,10 @@ export class CatchUp {
     this.#due.add(number);
   }
 
-  /** Gives up all legs, and notes their slots as missed: another epoch has begun, or another worker is the steward. */
+  /**
+   * Gives up all legs, and notes their slots as missed: another epoch has begun, or another worker is the maintenance
+   * worker.
+   */
   reset(): void {
     const legs = [...this.#legs.values()];
     this.#legs.clear();
@@ -201,7 +204,7 @@ export class CatchUp {
 
   /** Slots that a peer should have, and is not known to have. */
   #lacking(survey: Survey, number: number, { synced }: PeerBits): SlotBits {
-    // Until the peer has answered, the notes about it in shared memory may be about a memory that is gone.
+    // Until the peer has responded, the notes about it in shared memory may be about a memory that is gone.
     if (this.parts.heartbeats.incarnationOf(number) === undefined) return noSlots(this.env.arena.slots);
     const wanted = withoutBits(bothBits(survey.sets.led, survey.layout.copiesOf(number)), synced);
     const leg = this.#legs.get(number);
@@ -271,9 +274,9 @@ export class CatchUp {
   }
 
   /**
-   * Whether a receiver has room for the slots that it gets from all senders; undefined until it has answered. The slots
-   * of other senders are taken to be as large as this node's. If they are larger, the items in use still find a place,
-   * because they may evict others (docs/internals/replication.md, rule 13).
+   * Whether a receiver has room for the slots that it gets from all senders; undefined until it has responded. The
+   * slots of other senders are taken to be as large as this node's. If they are larger, the items in use still find
+   * room, because they may evict others (docs/internals/replication.md, rule 13).
    */
   #hasRoom(survey: Survey, number: number): boolean | undefined {
     const room = this.#rooms.get(number) ?? {};
@@ -392,7 +395,7 @@ export class CatchUp {
 
   /**
    * Clears MERGING, so that quorums are served again. This needs two things: a majority was asked for its items, and
-   * the items merged at a take-over are on a majority of copies. With up to three copies, this node and the one that
+   * the items merged at a failover are on a majority of copies. With up to three copies, this node and the one that
    * sent an item are a majority. If too few members are left for a majority, all of them must have the items. Otherwise
    * the slot would stay MERGING, could not be handed over, and nobody could join.
    */

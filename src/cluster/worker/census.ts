@@ -24,7 +24,7 @@ const REQUESTS_MAX = 8;
 /** A segment and the mask of its slots to count, as two u16. */
 const PAIR_BYTES = 4;
 const RESPONSE_BYTES = 12;
-/** The value of an answer: u64 free bytes, u32 most segments for one request. Older releases send none. */
+/** The value of a response: u64 free bytes, u32 most segments for one request. Older releases send none. */
 const CAPACITY_BYTES = 12;
 /** A store with less than this share of its memory free or dead is full, and evicts with good reason. */
 const FREE_SHARE_MIN = 1 / 8;
@@ -46,7 +46,7 @@ interface SentLeg {
   readonly roundTripMs: number;
 }
 
-/** Answers CENSUS. */
+/** Responds to CENSUS. */
 export function respondToCensus({ arena, native }: WorkerEnv, { requestId: id, extras, value }: ControlFrame): Buffer {
   if (epochOf(extras) !== arena.epoch()) return staleResponse(id, arena.epoch());
   const segments = Math.max(SEGMENTS_MIN, arena.slots / arena.slotsPerSegment);
@@ -100,7 +100,7 @@ export class Census {
     return this.#expirationsBefore !== undefined;
   }
 
-  /** Compares the receiver's count with the records sent. `onEnd` gets undefined if the receiver did not answer. */
+  /** Compares the receiver's count with the records sent. `onEnd` gets undefined if the receiver did not respond. */
   take({ slots, sent, roundTripMs }: SentLeg, onEnd: OnShortfall): void {
     this.#requestsAtOnce = Math.min(REQUESTS_MAX, 1 + Math.floor(roundTripMs / REQUEST_MS));
     if (sent === 0 || !this.link.has(Feature.CENSUS)) onEnd({ missing: 0, isFull: false });

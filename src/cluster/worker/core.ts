@@ -3,11 +3,11 @@
  *
  *   topology ─▶ adopt ─▶ epoch installed ─▶ links (peers.ts), heartbeats (heartbeats.ts)
  *                                        └▶ work that is due once for the whole node (maintenance-worker.ts)
- *   peers' frames ─▶ onControl ─▶ answer   (pulls.ts, digests.ts, census.ts)
+ *   peers' frames ─▶ onControl ─▶ response   (pulls.ts, digests.ts, census.ts)
  *   clients' FORWARD ─▶ forwarder.ts ─▶ forwarding connections (forwarding.ts)
  *   channels' dials ─▶ feeds.ts
  *
- * Every worker keeps links and answers peers. One of them is also the node's steward.
+ * Every worker keeps links and responds to peers. One of them is also the node's maintenance worker.
  *
  * No clock, no socket, no promise: see env.ts. No request waits for this code.
  */
@@ -31,7 +31,9 @@ import { isNoSlot } from './slot-bits.js';
 import { Ticks } from './ticks.js';
 import { TopologyNews } from './topology-news.js';
 
-/** How long a worker lets the steward install an epoch: that is one thread's work instead of every thread's. */
+/**
+ * How long a worker lets the maintenance worker install an epoch: that is one thread's work instead of every thread's.
+ */
 const INSTALL_DELAY_MS = 300;
 
 /** Requests that idle nodes send each other all the time. */
@@ -55,7 +57,7 @@ export class WorkerCore {
   #installAtMs = Number.POSITIVE_INFINITY;
   /** Requests that this node had served at the last tick. */
   #served = 0;
-  /** Peers that were linked during a rebalance, and have not answered a heartbeat yet. Catch-up waits for that. */
+  /** Peers that were linked during a rebalance, and have not responded to a heartbeat yet. Catch-up waits for that. */
   readonly #unmet = new Set<number>();
 
   constructor(private readonly env: WorkerEnv) {
@@ -159,7 +161,9 @@ export class WorkerCore {
     this.#ticks.noticeActivity();
   }
 
-  /** Takes a peer's frame. Returns the answer; undefined if it comes later, through the native worker's answer(). */
+  /**
+   * Takes a peer's frame. Returns the response; undefined if it comes later, through the native worker's respond().
+   */
   onControl(frame: ControlFrame): Buffer | undefined {
     const { opcode, requestId: id, nodeNumber } = frame;
     if (!ROUTINE.has(opcode)) this.#ticks.noticeActivity();
@@ -183,9 +187,9 @@ export class WorkerCore {
     this.feeds.dial(dial);
   }
 
-  /** Answers to our requests have come, or heartbeats with news. */
+  /** Responses to our requests have come, or heartbeats with news. */
   onResponses(): void {
-    // Taken first and heard last, so that no answer of a peer's earlier incarnation is taken for one of its next.
+    // Taken first and heard last, so that no response of a peer's earlier incarnation is taken for one of its next.
     const news = this.env.native.takeHeartbeatNews();
     this.#peers.takeResponses();
     if (news !== undefined) this.#heartbeats.hear(news);

@@ -80,7 +80,7 @@ export class Digests {
     }
   }
 
-  /** Takes a peer's request for digests. Returns a refusal; undefined if the answer comes later. */
+  /** Takes a peer's request for digests. Returns a refusal; undefined if the response comes later. */
   receive({ requestId, nodeNumber, connection, extras, value }: ControlFrame): Buffer | undefined {
     const epoch = this.env.arena.epoch();
     if (epochOf(extras) !== epoch) return staleResponse(requestId, epoch);
@@ -164,7 +164,7 @@ export class Digests {
     this.env.native.failCatchUp(number, slots, 0);
     this.holdings.doubt(slots, 0);
     const frame = pullFrame({ epoch: this.env.arena.epoch(), sinceMs: 0, slots, isBackground: true });
-    // The items come in frames of their own. Nothing depends on the answer, which says that all have come.
+    // The items come in frames of their own. Nothing depends on the response, which says that all have come.
     this.peers.ask(number, frame);
     this.env.log('copies-differ', { peer: number, slot });
   }

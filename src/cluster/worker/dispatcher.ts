@@ -1,6 +1,6 @@
 /**
  * Passes a worker's news on: frames about copies, lost links and newer epochs go to the core, all other frames to the
- * code that answers clients. The daemon, the simulator and tests share it.
+ * code that serves clients. The daemon, the simulator and tests share it.
  */
 import { FIRST_PEER_OPCODE, Opcode } from '../../protocol/index.js';
 import type { ControlFrame, NativeWorker } from '../../store/index.js';
@@ -12,7 +12,7 @@ export type ClusterSide = Pick<
   'onControl' | 'onResponses' | 'onBehind' | 'onDial' | 'lost' | 'inboundLost'
 >;
 
-/** Answers the frames that do not concern copies, and forgets connections that have ended. */
+/** Responds to the frames that do not concern copies, and forgets connections that have ended. */
 export interface ClientSide {
   onControl(frame: ControlFrame): void;
   ended(connection: number): void;

@@ -21,7 +21,7 @@ export class DroppedItems {
     this.#evictions = env.arena.evictions();
   }
 
-  /** Called by every worker with every tick and epoch, so that the next steward has the count too. */
+  /** Called by every worker with every tick and epoch, so that the next maintenance worker has the count too. */
   look(view: TopologyView | undefined): void {
     const evictions = this.env.arena.evictions();
     // A swap of leaders moves no items, and often follows a change.

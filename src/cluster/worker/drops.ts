@@ -10,8 +10,8 @@
  * writes that such a member missed (docs/internals/replication.md, rule 18). After an absence, the wait also lasts
  * until every member has been heard again, because a silent one may still fail over.
  *
- * A member that is away serves nothing, but is still in the rows of its slots. It keeps its items, so that on its
- * return it is sent only what it missed.
+ * A member that is away serves nothing, but is still in the replica sets of its slots. It keeps its items, so that on
+ * its return it is sent only what it missed.
  *
  * A node that is no member waits for nothing, and works faster: it is admitted only when it is empty
  * (native/replication/standing.h).

@@ -17,7 +17,7 @@ export interface ClockReport {
   readonly aheadMs?: number;
 }
 
-/** What the steward reports to the primary process about this node's copies. */
+/** The maintenance worker's report to the primary process about this node's copies. */
 export interface ClusterReport
   extends Pick<
     AliveRecord,
@@ -106,12 +106,12 @@ export interface WorkerEnv {
    * for the role FORWARDER in forwardingDialed() or forwardingFailed(), or for FEED in feeds.dialed().
    */
   dial(member: Pick<TopologyMember, 'number' | 'address'>, role: NodeRole): void;
-  /** Opens a connection to the worker at this place of the same node. Ends in feeds.dialed(). */
+  /** Opens a connection to the worker with this index on the same node. Ends in feeds.dialed(). */
   dialSibling(workerIndex: number): void;
   report(report: ClusterReport): void;
   /** Sends a frame about handed-over slots to the clients of all workers of this node. It may be lost. */
   handedOver(frame: Buffer): void;
-  /** Makes the node's steward call onResponses() soon. If that fails, its next tick does the work. */
+  /** Makes the node's maintenance worker call onResponses() soon. If that fails, its next tick does the work. */
   wakeMaintenanceWorker(): void;
   /** The core has adopted a topology that it learned from another node. */
   learned(view: TopologyView): void;

@@ -1,5 +1,5 @@
 /**
- * Failover, or take-over: how a node begins to lead a slot whose leader is gone (docs/internals/replication.md, rule
+ * Failover: how a node begins to lead a slot whose leader is gone (docs/internals/replication.md, rule
  * 18). failover.ts decides; this file gives it the time, and carries its decisions out.
  *
  * Nodes respond only when they have adopted the new leader's epoch, and so take nothing from the former leader any

@@ -8,8 +8,8 @@
  * - It is *open* while Q nodes of its replica set have not brought their copy of that time, because those Q may have
  *   acknowledged a write. An empty stand-in was not in that set, and a node with a new arena has no such copy. Nodes
  *   respond only in the new epoch, so a closed epoch's leader gets no further quorum either.
- * - It is a *gap* without a *witness*: a node that was sent its writes and has forgotten none. Any key may have been
- *   written or deleted there, so all older items may be stale.
+ * - It is *uncovered* without a *witness*: a node that was sent its writes and has forgotten none. Any key may have
+ *   been written or deleted there, so all older items may be stale.
  *
  *   epoch         1       2       3       4
  *   replica set   A C     C B     C       A C      A was complete in 1, C has lost its arena, B has not responded
@@ -54,7 +54,7 @@ export interface Verdict {
   readonly isQuorumAwaited: boolean;
   /** They may have writes at `quorum` of earlier epochs than this; 0: they have none that the merged copies lack. */
   readonly awaitedBefore: number;
-  /** Some epoch is open or a gap, whether or not a member can still account for it. */
+  /** Some epoch is open or uncovered, whether or not a member can still account for it. */
   readonly lacksWrites: boolean;
   /** The nodes whose copies of those epochs are missing. */
   readonly missing: readonly number[];
@@ -144,7 +144,10 @@ export function judge(evidence: Evidence): Verdict {
 const unheardIn = ({ copies, members }: Evidence, { voters }: VotingSet): number[] =>
   voters.filter((number) => !copies.has(number) && members.includes(number));
 
-/** The gaps, and the rows whose nodes are worth asking: back to the best copy, or to a gap that nobody can fill. */
+/**
+ * The uncovered epochs, and the replica sets whose nodes are worth asking: back to the best copy, or to an epoch that
+ * nobody can cover.
+ */
 function findUncovered(evidence: Evidence, best: Copy): { uncovered: PastReplicaSet[]; replicaSets: PastReplicaSet[] } {
   const { self, copies, members } = evidence;
   const isWitness = (number: number, epoch: number): boolean => {
@@ -170,13 +173,13 @@ function findUncovered(evidence: Evidence, best: Copy): { uncovered: PastReplica
 }
 
 /**
- * The rows that could acknowledge a write which the merged copies may lack: those since a copy was last sure.
+ * The replica sets that could acknowledge a write which the merged copies may lack: those since a copy was last sure.
  * `isStrict` asks for proof, and trusts neither a guess nor the time before the log.
  */
 function votingSets({ members, copies, replicaSets, coming }: Evidence, isStrict: boolean): VotingSet[] {
   const trusted = [...copies.values()].filter(({ isGuess }) => !(isStrict && isGuess));
   const sureIn = Math.max(0, ...trusted.map((copy) => copy.sureIn));
-  // A replica that has not noticed the hand-over stays sure, so no copy can vouch for the coming row.
+  // A replica that has not noticed the hand-over stays sure, so no copy can vouch for the coming replica set.
   const found = coming === undefined ? [] : [coming];
   let oldest: PastReplicaSet | undefined;
   for (oldest of replicaSets) {
@@ -184,7 +187,8 @@ function votingSets({ members, copies, replicaSets, coming }: Evidence, isStrict
     if (oldest.epoch <= sureIn) return found;
   }
   if (oldest === undefined) return found;
-  // The log begins when all copies were in sync. One that was not sure then had seen an unknown node leave its row.
+  // The log begins when all copies were in sync. One that was not sure then had seen an unknown node leave its replica
+  // set.
   const { epoch, isShort, voters } = oldest;
   if (isShort) return [...found, { epoch: epoch - 1, voters: members }];
   if (!isStrict) return found;
@@ -192,7 +196,7 @@ function votingSets({ members, copies, replicaSets, coming }: Evidence, isStrict
   return [...found, wasUnsure ? { epoch: sureIn, voters: members } : { epoch: epoch - 1, voters }];
 }
 
-/** The voters that have not brought their copy of the row's epoch. */
+/** The voters that have not brought their copy of the replica set's epoch. */
 function missingIn({ copies }: Evidence, { epoch, voters }: VotingSet, isStrict: boolean): number[] {
   return voters.filter((number) => {
     const copy = copies.get(number);
@@ -208,7 +212,10 @@ function isOpen(evidence: Evidence, replicaSet: VotingSet, isStrict: boolean): b
   return missingIn(evidence, replicaSet, isStrict).length >= quorum;
 }
 
-/** The rows that may be open. Unless a copy was in sync, so is any row with a missing copy, for writes at `one`. */
+/**
+ * The replica sets that may be open. Unless a copy was in sync, so is any replica set with a missing copy, for writes
+ * at `one`.
+ */
 function findUnproven(evidence: Evidence): VotingSet[] {
   const wasAnyInSync = [...evidence.copies.values()].some(({ wasInSync }) => wasInSync);
   return votingSets(evidence, true).filter((replicaSet) =>

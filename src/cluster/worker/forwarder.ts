@@ -1,8 +1,8 @@
 /**
- * Answers a client's FORWARD, which makes this node the client's *entry*: native code then passes the client's requests
- * on, to one member (the *target*) or to each key's leader. See docs/internals/protocol.md, "Forwarding".
+ * Responds to a client's FORWARD, which makes this node the client's *forwarder*: native code then passes the client's
+ * requests on, to one member (the *target*) or to each key's leader. See docs/internals/protocol.md, "Forwarding".
  *
- * The answer waits until the forwarding connections stand (forwarding.ts), so the client's first request finds them.
+ * The response waits until the forwarding connections stand (forwarding.ts), so the client's first request finds them.
  * Control frames that ask about one node are relayed to the target. The target trusts this node, so rights are checked
  * here.
  */
@@ -44,7 +44,7 @@ export interface Applicant {
   readonly rights?: { readonly roles: number; readonly visible?: readonly string[] } | undefined;
 }
 
-/** A FORWARD that is not answered yet. */
+/** A FORWARD that has no response yet. */
 interface Request {
   readonly id: number;
   /** Undefined: by key. */
@@ -64,7 +64,7 @@ export class Forwarder {
     private readonly members: () => readonly TopologyMember[],
   ) {}
 
-  /** Takes a control frame if it is FORWARD or the target's to answer. False: the caller must answer it. */
+  /** Takes a control frame if it is FORWARD or for the target to serve. False: the caller must respond to it. */
   take(frame: ControlFrame, client: Applicant): boolean {
     if (frame.opcode === Opcode.FORWARD) {
       this.#ask(frame, client);
@@ -84,7 +84,7 @@ export class Forwarder {
     this.#targets.delete(connection);
   }
 
-  /** Answers the requests that have nothing left to wait for. */
+  /** Responds to the requests that have nothing left to wait for. */
   review(): void {
     for (const [connection, request] of this.#waiting) {
       if (!this.#mustWait(request)) this.#respond(connection, request);
@@ -142,7 +142,7 @@ export class Forwarder {
 }
 
 /**
- * Undefined: this node answers. Inspections take the user's rights along. Other questions need the role admin; without
+ * Undefined: this node responds. Inspections take the user's rights along. Other questions need the role admin; without
  * it they stay here, and are refused like other commands.
  */
 function valueForTarget({ opcode, value }: ControlFrame, { rights }: Applicant): Buffer | undefined {

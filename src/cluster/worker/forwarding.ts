@@ -17,7 +17,7 @@ const REDIAL_FIRST_MS = 50;
 const REDIAL_MS_MAX = 1_000;
 /**
  * How long the connection to a member stays open after the member has left the list. Requests go to it until the new
- * epoch is installed here, and it still answers them.
+ * epoch is installed here, and it still responds to them.
  */
 const LINGER_MS = 3_000;
 

@@ -14,8 +14,8 @@
  * A leader whose link cannot carry its writes never gets there. If it is being demoted or drained, it *sheds* its slots
  * instead: all in one batch, and sealed until the link has drained (rule 30).
  *
- * Slots that were given are offered again until the receiver answers, or a later epoch says who leads them. The slots'
- * flags hold all of this state, so another steward can go on from there.
+ * Slots that were given are offered again until the receiver responds, or a later epoch says who leads them. The slots'
+ * flags hold all of this state, so another maintenance worker can go on from there.
  */
 import assert from 'node:assert';
 import { handedSlotsFrame, Status } from '../../protocol/index.js';
@@ -49,11 +49,11 @@ interface Batch {
   readonly isShed: boolean;
   /** Sealed, and not given yet. */
   sealed: SlotBits;
-  /** Given, and not answered yet. */
+  /** Given, with no response yet. */
   given: SlotBits;
   /** Some of its slots were taken by the receiver, or settled. */
   hasSucceeded: boolean;
-  /** Its slots were offered before, and the answer was lost: the receiver may have taken them. */
+  /** Its slots were offered before, and the response was lost: the receiver may have taken them. */
   readonly isOfferedAgain: boolean;
 }
 
@@ -75,7 +75,7 @@ export class HandOvers {
     private readonly links: LinkMeters,
   ) {}
 
-  /** Opens all seals: there is another epoch, or this worker is no longer the steward. */
+  /** Opens all seals: there is another epoch, or this worker is no longer the maintenance worker. */
   reset(): void {
     for (const { sealed } of this.#batches.values()) this.env.native.unseal(sealed, false);
     this.#batches.clear();
@@ -106,7 +106,7 @@ export class HandOvers {
     this.#poll();
   }
 
-  /** Goes on with hand-overs that a former steward, or a lost link, left half done. */
+  /** Goes on with hand-overs that a former maintenance worker, or a lost link, left half done. */
   #takeUp(layout: Layout, sealed: SlotBits, offered: SlotBits): void {
     let orphans = sealed;
     for (const batch of this.#batches.values()) orphans = withoutBits(orphans, batch.sealed);
@@ -215,7 +215,7 @@ export class HandOvers {
     const taken = status === Status.OK ? bothBits(slots, value) : noSlots(this.env.arena.slots);
     const refused = withoutBits(slots, taken);
     // The receiver may have taken the slots when they were first offered, and has lost its memory or gone on to a later
-    // epoch since. So only its answer to the first offer can say that it never led them.
+    // epoch since. So only its response to the first offer can say that it never led them.
     const isDecided = !batch.isOfferedAgain && (status === Status.OK || status === Status.STALE);
     if (!isDecided && !isNoSlot(refused)) {
       this.#drop(batch);

@@ -1,8 +1,8 @@
 /**
- * What follows from heartbeats. Native code sends, answers and reads them (native/server/sessions/heartbeats.h), and
+ * Acts on heartbeats. Native code sends, responds to and reads them (native/server/sessions/heartbeats.h), and
  * reports only those that bring news.
  *
- * - A link on which nothing is answered is hung up.
+ * - A link on which no response arrives is hung up.
  * - A peer that waits to be declared in sync may have been detached, or have missed an epoch, unnoticed by this node;
  *   catch-up.ts then declares it again.
  */
@@ -20,9 +20,9 @@ export interface HeartbeatListener {
 }
 
 export class Heartbeats {
-  /** Each peer's last answer on its latest link. */
+  /** Each peer's last response on its latest link. */
   readonly #responses = new Map<number, HeartbeatResponse>();
-  /** Some peer is late with an answer. */
+  /** Some peer is late with a response. */
   isAnyLate = false;
 
   constructor(
@@ -33,7 +33,7 @@ export class Heartbeats {
     env.native.beginHeartbeats(BigInt(`0x${env.self.incarnation}`));
   }
 
-  /** Incarnation of a peer's arena; undefined until the peer has answered on the present link. */
+  /** Incarnation of a peer's arena; undefined until the peer has responded on the present link. */
   incarnationOf(number: number): string | undefined {
     const response = this.#responses.get(number);
     return response !== undefined && this.#isOfPresentLink(response) ? response.incarnation.toString(16) : undefined;

@@ -1,6 +1,6 @@
 /**
  * What peers hold of the slots that this node leads, beyond what shared memory says: they were in sync with the former
- * leader up to some moment. A take-over learns it, and catch-up then sends them only younger items.
+ * leader up to some moment. A failover learns it, and catch-up then sends them only younger items.
  *
  * A holding counts as long as the peer has the same memory and takes part in the slots.
  */

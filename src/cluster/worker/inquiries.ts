@@ -4,7 +4,7 @@
  * Thousands of slots fail over at once, and most have the same replica sets and get the same responses. So slots with
  * equal evidence share one *inquiry*, which is judged once and split when they come to differ.
  *
- * Nothing here is in shared memory: a new steward begins again, and asks everybody.
+ * Nothing here is in shared memory: a new maintenance worker begins again, and asks everybody.
  */
 import { type SlotBits, SlotFlag } from '../../store/index.js';
 import { type Copy, isOlderThan, readCopies } from './coverage.js';
@@ -104,7 +104,7 @@ export class Inquiries {
     const { native, self } = this.env;
     const { heldUntilMs } = native.reigns();
     const sinceMsOf = (slot: number): number => (failover === undefined ? 0 : (heldUntilMs[slot] as number));
-    // A replica that cannot vouch for a node that left its row has no flag, but it has its leader's watermark.
+    // A replica that cannot vouch for a node that left its replica set has no flag, but it has its leader's watermark.
     const attached = filterSlots(slots, (slot) => sinceMsOf(slot) > 0);
     const slotsInSync = eitherBits(attached, sets.flagged(SlotFlag.DETACHED));
     const own = readCopies({ epoch: layout.epoch, slots }, { coverage: native.coverage(slots), slotsInSync });

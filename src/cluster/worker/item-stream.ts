@@ -5,7 +5,7 @@
  * one *run* after the other, each at the speed that the pace allows (pace.ts), and decides what follows a refusal.
  * Items are applied by version, so sending one twice does no harm.
  *
- * Every run begins with a probe. So a stream ends only after the receiver has answered a frame, even if there is no
+ * Every run begins with a probe. So a stream ends only after the receiver has responded to a frame, even if there is no
  * item to send. The receiver then has this node's clear marks (docs/internals/replication.md, rule 16).
  */
 import { Status } from '../../protocol/index.js';
@@ -15,9 +15,9 @@ import { FULL_SPEED, type Lane, URGENT_SPEED } from './pace.js';
 import type { PeerResponse } from './peer-frames.js';
 import { LINK_LOST, type PeerLink } from './peers.js';
 
-/** Rest after a BUSY answer. The receiver's lock is held, or its memory is short; that may be over by then. */
+/** Rest after a BUSY response. The receiver's lock is held, or its memory is short; that may be over by then. */
 const BUSY_REST_MS = 100;
-/** How often the walk goes back to the same place after a BUSY answer. */
+/** How often the walk goes back to the same position after a BUSY response. */
 const BUSY_RESPONSES_MAX = 50;
 
 const START: WalkPosition = { segment: 0, portion: 0, cursor: 0, records: 0 };
@@ -46,7 +46,7 @@ export class ItemStream {
   #at = START;
   /** The id of the run under way; 0: there is none. */
   #run = 0;
-  /** BUSY answers since the walk last got further, and when it may go on. */
+  /** BUSY responses since the walk last got further, and when it may go on. */
   #busy = { responses: 0, untilMs: 0 };
   #isEnded = false;
   bytes = 0;

@@ -1,4 +1,7 @@
-/** An epoch as a worker's core sees it: which node leads each slot, and which others are in its row, in which role. */
+/**
+ * An epoch as a worker's core sees it: which node leads each slot, and which others are in its replica set, in which
+ * role.
+ */
 import { epochReplicaSets, REPLICAS_MAX, ReplicaMark, ReplicaRole, roleOf, TABLE_RANKS } from '../../ring/index.js';
 import type { Installation, SlotBits } from '../../store/index.js';
 import type { TopologyView } from '../records.js';
@@ -16,9 +19,9 @@ export const ANY_ROLE = [
 export class Layout {
   readonly slots: number;
   readonly installation: Installation;
-  /** TABLE_RANKS node numbers a row; the first ones hold its slots when nobody is away. */
+  /** TABLE_RANKS node numbers per replica set; the first ones hold its slots when nobody is away. */
   readonly #table: Uint16Array;
-  /** For each row the number of the node that leads its slots; 0 if none does. */
+  /** For each replica set the number of the node that leads its slots; 0 if none does. */
   readonly #leaders: Uint16Array;
   /** The slots that change, by the number of the node that leads them after the change. */
   readonly goalSlots: ReadonlyMap<number, SlotBits>;
@@ -26,7 +29,7 @@ export class Layout {
   readonly changing: SlotBits;
   /** Slots that keep their leader and change other copies. Empty if the change is cancelled: the copies stay then. */
   readonly settling: SlotBits;
-  /** The slots in whose rows a node has a role, by node number and role. */
+  /** The slots in whose replica sets a node has a role, by node number and role. */
   #slotsByRole: ReadonlyMap<number, readonly SlotBits[]> | undefined;
   /** Results of slotsOf(), by node number and a bit for each role, because every tick asks. */
   readonly #slotsOf = new Map<number, SlotBits>();
@@ -60,7 +63,7 @@ export class Layout {
     return this.view.members.some((member) => member.number === number && member.state !== 'away');
   }
 
-  /** Slots in whose rows a node has one of these roles. Nobody changes the sets it returns. */
+  /** Slots in whose replica sets a node has one of these roles. Nobody changes the sets it returns. */
   slotsOf(number: number, ...roles: readonly ReplicaRole[]): SlotBits {
     let question = number << ANY_ROLE.length;
     for (const role of roles) question |= 1 << role;
@@ -84,7 +87,7 @@ export class Layout {
     return this.#leaders[this.installation.replicaSetOf[slot] as number] as number;
   }
 
-  /** Numbers of the nodes in a slot's row that are not away, the leader first. */
+  /** Numbers of the nodes in a slot's replica set that are not away, the leader first. */
   presentIn(slot: number): number[] {
     return this.#inReplicaSet(slot, (roleBits) => roleOf(roleBits) !== ReplicaRole.AWAY);
   }
@@ -98,9 +101,9 @@ export class Layout {
   }
 
   /**
-   * While the list of members changes: numbers of the present nodes in the slot's new row. While the replication factor
-   * changes there are none to ask, because every quorum is one of the old row too (docs/internals/replication.md, rule
-   * 35).
+   * While the list of members changes: numbers of the present nodes in the slot's new replica set. While the
+   * replication factor changes there are none to ask, because every quorum is one of the old replica set too
+   * (docs/internals/replication.md, rule 35).
    */
   comingReplicaSet(slot: number): number[] {
     if (this.view.nextRf !== undefined) return [];
@@ -116,7 +119,7 @@ export class Layout {
     return this.view.next !== undefined && this.#inReplicaSet(slot, isMarked).includes(number);
   }
 
-  /** Numbers of the nodes in a slot's row whose entry, a ReplicaRole with its RowMarks, is wanted. */
+  /** Numbers of the nodes in a slot's replica set whose role bits, a ReplicaRole with its ReplicaMarks, are wanted. */
   #inReplicaSet(slot: number, isWanted: (roleBits: number) => boolean): number[] {
     const { replicaSetOf, replicaSets, roles } = this.installation;
     const setIndex = replicaSetOf[slot] as number;
@@ -127,15 +130,15 @@ export class Layout {
     return found;
   }
 
-  /** Numbers of the nodes in the base row, which hold the slot when nobody is away. */
+  /** Numbers of the nodes in the base replica set, which hold the slot when nobody is away. */
   baseReplicaSet(slot: number): readonly number[] {
     const first = (this.installation.replicaSetOf[slot] as number) * TABLE_RANKS;
     return [...this.#table.subarray(first, first + this.view.rf)].filter((number) => number !== 0);
   }
 
   /**
-   * Whether `peer` stands before `leader` in the base row. It would lead the slot if it were in sync, so it may have
-   * taken writes before `leader` did.
+   * Whether `peer` stands before `leader` in the base replica set. It would lead the slot if it were in sync, so it may
+   * have taken writes before `leader` did.
    */
   precedes(slot: number, peer: number, leader: number): boolean {
     const base = this.baseReplicaSet(slot);
@@ -159,7 +162,9 @@ function slotsByGoal(replicaSetOf: Uint16Array, changes: ReturnType<typeof chang
   return { goalSlots, settling };
 }
 
-/** The slots in whose rows a node has a role, by node number and role. One pass, however many nodes there are. */
+/**
+ * The slots in whose replica sets a node has a role, by node number and role. One pass, however many nodes there are.
+ */
 function slotsByRole({ replicaSetOf, replicaSets, roles }: Installation): ReadonlyMap<number, readonly SlotBits[]> {
   const byNumber = new Map<number, readonly SlotBits[]>();
   const bitsByReplicaSet: SlotBits[][] = [];

@@ -1,6 +1,6 @@
 /**
- * The steward's measurements of all present peers (../health/link-meter.ts). A replica whose leader is silent is
- * *detached*: it may be promoted and serve degraded reads, but is not in sync until the leader says so again.
+ * The maintenance worker's measurements of all present peers (../health/link-meter.ts). A replica whose leader is
+ * silent is *detached*: it may be promoted and serve degraded reads, but is not in sync until the leader says so again.
  */
 import { leaseMsOf } from '../../protocol/index.js';
 import { type LinkHealth, LinkMeter } from '../health/link-meter.js';

@@ -1,11 +1,11 @@
 /**
- * The work that is due once for a whole node. One of its workers does it, the *steward*: the live worker with the
- * lowest place.
+ * The work that is due once for a whole node. One of its workers does it, the *maintenance worker*: the live worker
+ * with the lowest worker index.
  *
  *   failover-runner.ts ─▶ recovery.ts, merges.ts ─▶ catch-up.ts ─▶ hand-over.ts ─▶ digests.ts, drops.ts
  *
- * All that it must know is in shared memory, so another worker can take its place at any time. A new steward waits for
- * two ticks before it begins, because the former one may not have noticed yet that it was replaced.
+ * All that it must know is in shared memory, so another worker can take its place at any time. A new maintenance worker
+ * waits for two ticks before it begins, because the former one may not have noticed yet that it was replaced.
  */
 import { ReplicaRole } from '../../ring/index.js';
 import { SlotState } from '../../store/index.js';
@@ -37,7 +37,7 @@ const REPORT_MS = 1_000;
 /** Pause between two log lines about refused writes: a copy that refuses one write refuses many. */
 const REFUSALS_TOLD_MS = 10_000;
 
-/** Every worker has one, which works while that worker is the steward. */
+/** Every worker has one, which works while that worker is the maintenance worker. */
 export class MaintenanceWorker {
   readonly pace: Pace;
   readonly digests: Digests;
@@ -52,7 +52,7 @@ export class MaintenanceWorker {
   readonly #handOvers: HandOvers;
   readonly #drops: Drops;
   readonly #dropped: DroppedItems;
-  /** Since when this worker has been the steward; undefined: it is not. */
+  /** Since when this worker has been the maintenance worker; undefined: it is not. */
   #sinceMs: number | undefined;
   /** The topology of the present epoch. */
   #view: TopologyView | undefined;
@@ -109,8 +109,8 @@ export class MaintenanceWorker {
   }
 
   /**
-   * Begins the work of a new epoch. Take-overs do not wait for the next tick, because clients' writes wait for them.
-   * @param layout undefined: this worker is not the steward
+   * Begins the work of a new epoch. Failovers do not wait for the next tick, because clients' writes wait for them.
+   * @param layout undefined: this worker is not the maintenance worker
    */
   enter(view: TopologyView, layout: Layout | undefined): void {
     const before = this.#layout;
@@ -136,7 +136,7 @@ export class MaintenanceWorker {
     return isNews || this.#surveyed !== before || this.#drops.isDue || this.#isUnsettled;
   }
 
-  /** Peers have answered, or declared slots in sync. That may allow the next step, or a report. */
+  /** Peers have responded, or declared slots in sync. That may allow the next step, or a report. */
   onResponses(): void {
     const areSlotsNews = this.#noticeSlots();
     if (areSlotsNews && this.#sinceMs === undefined) this.env.wakeMaintenanceWorker();
@@ -147,7 +147,7 @@ export class MaintenanceWorker {
     this.#handOverAndReport();
   }
 
-  /** A peer has answered its first heartbeat, so the next onResponses() can begin its catch-up. */
+  /** A peer has responded to its first heartbeat, so the next onResponses() can begin its catch-up. */
   met(number: number): void {
     this.#catchUp.expect(number);
   }
@@ -168,7 +168,7 @@ export class MaintenanceWorker {
     return isNoSlot(this.#noticed.lacking) && !(before && isNoSlot(before.lacking));
   }
 
-  /** Returns whether this worker became the steward, or is no longer the steward. */
+  /** Returns whether this worker became the maintenance worker, or ceased to be it. */
   #noticeRole(): boolean {
     const isMaintenanceWorker = this.env.native.isMaintenanceWorker();
     if (isMaintenanceWorker === (this.#sinceMs !== undefined)) return false;
@@ -184,7 +184,7 @@ export class MaintenanceWorker {
     return true;
   }
 
-  /** Whether this worker is the steward, and knows the installed epoch. */
+  /** Whether this worker is the maintenance worker, and knows the installed epoch. */
   #isAtWork(): boolean {
     if (this.#sinceMs === undefined || this.#view === undefined) return false;
     const isSettled = this.env.monoMs() - this.#sinceMs >= SETTLE_MS;

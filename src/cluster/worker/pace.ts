@@ -33,7 +33,7 @@ export const FULL_SPEED: StreamSpeed = {
   isUrgent: false,
 };
 
-/** For items that calls wait for, as in a take-over. */
+/** For items that calls wait for, as in a failover. */
 export const URGENT_SPEED: StreamSpeed = { ...FULL_SPEED, isUrgent: true };
 
 type PaceEnv = Pick<WorkerEnv, 'rebalanceBytesPerSecond'> & {

@@ -1,7 +1,7 @@
 /**
  * The replica sets of earlier epochs, worked out from the topology's log of absences (../absences.ts). The rule is that
- * of ring/replica-sets.ts: absent members are struck out, and the next ones in the slot table stand in for them. Receivers are
- * left out, because the old replica set gets every write until a change ends.
+ * of ring/replica-sets.ts: absent members are struck out, and the next ones in the slot table stand in for them.
+ * Receivers are left out, because the old replica set gets every write until a change ends.
  */
 import { buildSlotTable, readTable, STAND_INS, TABLE_RANKS } from '../../ring/index.js';
 import { type BaseMember, baseOf, type TopologyView } from '../records.js';
@@ -14,7 +14,7 @@ export interface PastReplicaSet {
   /** A member that holds the slot by the table was absent. */
   readonly isShort: boolean;
   /**
-   * `quorum`: the row could acknowledge writes at that level. Otherwise its leader has said that it took writes
+   * `quorum`: the replica set could acknowledge writes at that level. Otherwise its leader has said that it took writes
    * (`lone`), or has not (`none`).
    */
   readonly writes: 'quorum' | 'lone' | 'none';
@@ -46,13 +46,13 @@ export class PastReplicaSets {
   /** The last ranking of all members, which takes as long to build as a slot table. */
   #built: { readonly members: string; readonly ranking: Ranking } | undefined;
 
-  /** The slot's rows from epoch `newest` back to the beginning of the log. */
+  /** The slot's replica sets from epoch `newest` back to the beginning of the log. */
   *of(view: TopologyView, slot: number, newest: number): Generator<PastReplicaSet> {
     const ranked = this.#rankedFor(view, slot);
     for (const past of this.#epochs) if (past.epoch <= newest) yield replicaSetIn(past, ranked, view.rf);
   }
 
-  /** Slots with the same key have the same rows in every epoch of the log. */
+  /** Slots with the same key have the same replica sets in every epoch of the log. */
   keyOf(view: TopologyView, slot: number): string {
     return this.#rankedFor(view, slot).join();
   }

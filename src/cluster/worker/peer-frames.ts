@@ -1,11 +1,13 @@
-/** Writes and reads the frames between nodes that JavaScript sends or answers. protocol/spec.ts has their layouts. */
+/**
+ * Writes and reads the frames between nodes that JavaScript sends or responds to. protocol/spec.ts has their layouts.
+ */
 import { Opcode, requestFrame, responseFrame, Status } from '../../protocol/index.js';
 import { type ControlFrame, type LinkResponse, type SlotBits, VERSION_MS_MAX } from '../../store/index.js';
 
 /** Native code replaces it by the link's next request id. */
 const ID = 0;
 
-/** The answer to a request of this worker. */
+/** The response to a request of this worker. */
 export type PeerResponse = Pick<LinkResponse, 'status' | 'extras' | 'value' | 'report'>;
 
 export interface PullRequest {
@@ -17,11 +19,11 @@ export interface PullRequest {
 }
 
 export interface PullResponse {
-  /** In `slotsInSync` the answering node has every write that the former leader made before this moment. */
+  /** In `slotsInSync` the responding node has every write that the former leader made before this moment. */
   readonly heldUntilMs: number;
-  /** Slots for which the answering node was in sync when the former leader ended. */
+  /** Slots for which the responding node was in sync when the former leader ended. */
   readonly slotsInSync: SlotBits;
-  /** Slots that the answering node leads itself, because they were handed over to it. */
+  /** Slots that the responding node leads itself, because they were handed over to it. */
   readonly slotsLed: SlotBits;
   /** What its copy of each requested slot covers (coverage.ts). Empty if either node is of an older release. */
   readonly coverage: Buffer;
@@ -89,7 +91,7 @@ export function readPullResponse({ status, extras, value }: PeerResponse, asked:
 
 export const topologyFrame = (): Buffer => requestFrame({ opcode: Opcode.TOPOLOGY, id: ID });
 
-/** The epoch in a frame's or an answer's first four bytes of extras; 0 when there is none. */
+/** The epoch in a frame's or a response's first four bytes of extras; 0 when there is none. */
 export const epochOf = (extras: Buffer): number => (extras.length < 4 ? 0 : extras.readUInt32LE(0));
 
 /** Refuses a frame of another epoch than `epoch`, which is this node's. */

@@ -23,7 +23,7 @@ const FAILURES_OF_STOPPED = 2;
 const UNREACHABLE_MS = 3_000;
 const NO_ROOM = 'this node has no room for another link; start it with more --memory or fewer --workers';
 
-/** Status of an answer that will never come: the link was lost. */
+/** Status of a response that will never come: the link was lost. */
 export const LINK_LOST = 0xff;
 
 type OnResponse = (response: PeerResponse) => void;
@@ -42,7 +42,7 @@ interface Peer {
   failedAtMs: number;
 }
 
-/** Requests on one connection. They may be answered in any order; when the link is lost, all get LINK_LOST. */
+/** Requests on one connection. Their responses may come in any order; when the link is lost, all get LINK_LOST. */
 export class PeerLink {
   readonly #waiting = new Map<number, OnResponse>();
   #isLost = false;
@@ -60,12 +60,14 @@ export class PeerLink {
     return (this.features & feature) !== 0;
   }
 
-  /** If the link is gone, or has too many requests under way, the answer is LINK_LOST, at once. */
+  /** If the link is gone, or has too many requests under way, the response is LINK_LOST, at once. */
   send(frame: Buffer, onResponse: OnResponse): void {
     this.#await(this.#isLost ? 0 : this.env.native.request(this.connection, frame), onResponse);
   }
 
-  /** Begins a run of a stream, which is answered like a request. Returns its id; 0: it has been answered already. */
+  /**
+   * Begins a run of a stream, which gets a response like a request. Returns its id; 0: it has had its response already.
+   */
   stream(order: StreamOrder, onResponse: OnResponse): number {
     return this.#await(this.#isLost ? 0 : this.env.native.stream(this.connection, order), onResponse);
   }
@@ -135,14 +137,14 @@ export class Peers {
     return true;
   }
 
-  /** Sends a request. Without a link the answer is LINK_LOST, at once. */
+  /** Sends a request. Without a link the response is LINK_LOST, at once. */
   ask(number: number, frame: Buffer, onResponse: OnResponse = () => {}): void {
     const link = this.linkTo(number);
     if (link === undefined) onResponse(LOST);
     else link.send(frame, onResponse);
   }
 
-  /** Hands out the answers that have come. */
+  /** Hands out the responses that have come. */
   takeResponses(): void {
     for (const response of this.env.native.takeResponses()) {
       const link = this.#links.get(response.connection);
@@ -229,7 +231,7 @@ export class Peers {
   }
 
   tick(): void {
-    // A resting member is about to stop. It gets a new link only for a take-over.
+    // A resting member is about to stop. It gets a new link only for a failover.
     for (const peer of this.#peers.values()) if (peer.member.isResting !== true) this.#dialIfDue(peer);
   }
 

@@ -1,9 +1,10 @@
 /**
  * Serves PULL: another node begins to lead some slots, and asks for the items that this node has of them.
  *
- * The items go out on this worker's own link to the asking node. The PULL itself is answered only when all of them have
- * been applied, with the slots for which this node was in sync until the other node began to lead. So the answer means
- * "you have all that I have". It also reaches the worker that asked, which a frame on this worker's own link might not.
+ * The items go out on this worker's own link to the asking node. The PULL itself gets its response only when all of
+ * them have been applied, with the slots for which this node was in sync until the other node began to lead. So the
+ * response means "you have all that I have". It also reaches the worker that asked, which a frame on this worker's own
+ * link might not.
  *
  * A PULL is served only in the asking node's epoch. In an older epoch this node would still take writes from the former
  * leader, and what it sent would not be all it had.
@@ -18,7 +19,7 @@ import type { Peers } from './peers.js';
 import { bothBits, countSlots, earliestOf, eitherBits, hasSlot, slotsOf, withoutBits } from './slot-bits.js';
 import { SlotSets } from './survey.js';
 
-/** PULLs that are served at once; others are answered BUSY. This is enough for two from each of 16 nodes. */
+/** PULLs that are served at once; others get BUSY. This is enough for two from each of 16 nodes. */
 const PULLS_MAX = 32;
 
 interface Pull {
@@ -39,7 +40,7 @@ export class Pulls {
     private readonly isDemoted: (number: number) => boolean,
   ) {}
 
-  /** Returns the answer; undefined if it comes later, when all items were applied. */
+  /** Returns the response; undefined if it comes later, when all items were applied. */
   receive(frame: ControlFrame): Buffer | undefined {
     const wanted = readPull(frame);
     const link = this.peers.linkTo(frame.nodeNumber);

@@ -2,13 +2,14 @@
  * Leads slots in doubt (POSSIBLE_LOSS): asks the members that may have more, keeps stale items from clients, and ends
  * the doubt (docs/internals/replication.md, rules 20 and 21). It acts on the verdicts of failover.ts:
  *
- *   a gap ─▶ older items are hidden ─▶ a witness responds ─────────────────────────────────▶ they are shown
+ *   an uncovered epoch
+ *         └▶ older items are hidden ─▶ a witness responds ────────────────────────────────▶ they are shown
  *                                   └▶ none is left ─▶ dropped ─▶ complete copies send again ─▶ replicas drop theirs
  *   an open epoch ─▶ quorums that need an older value wait ─▶ its members have responded, or were given up
  *
  * Items are hidden first because the node that can vouch for them may only be starting later than this one. The doubt
  * is over when every node that the verdict awaits, and every member that holds the slot by the table, has responded.
- * Only the hidden and awaited epochs are in shared memory, so a new steward asks every node again.
+ * Only the hidden and awaited epochs are in shared memory, so a new maintenance worker asks every node again.
  */
 import { type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import { readCopies } from './coverage.js';

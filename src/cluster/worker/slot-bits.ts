@@ -46,8 +46,8 @@ export function slotsBelow(bits: SlotBits, end: number): SlotBits {
 }
 
 /**
- * Adds every slot to the sets that its row names. `replicaSetOf` has the row of each slot. HOT when an epoch begins, and not
- * compiled yet then: no call and no allocation for a slot.
+ * Adds every slot to the sets that its replica set names. `replicaSetOf` has the replica set of each slot. HOT when an
+ * epoch begins, and not compiled yet then: no call and no allocation for a slot.
  */
 export function addSlotsByReplicaSet(
   replicaSetOf: Uint16Array,
@@ -77,9 +77,9 @@ export function countSlots(bits: SlotBits): number {
   return count;
 }
 
-// HOT: a steward combines sets several times a tick for each peer, and most sets are empty. So these three may return
-// an operand instead of a new set, and callers must not change what they get. Hand-overs mostly combine equal
-// sets, which one comparison in native code finds.
+// HOT: a maintenance worker combines sets several times a tick for each peer, and most sets are empty. So these three
+// may return an operand instead of a new set, and callers must not change what they get. Hand-overs mostly combine
+// equal sets, which one comparison in native code finds.
 
 export function bothBits(a: SlotBits, b: SlotBits): SlotBits {
   if (isNoSlot(a)) return a;

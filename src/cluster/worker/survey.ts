@@ -47,7 +47,7 @@ export class SlotSets {
     return this.#set(STATES + FLAGS);
   }
 
-  /** Slots led here that may lack acknowledged writes. During a take-over, an absent member may have the only copy. */
+  /** Slots led here that may lack acknowledged writes. During a failover, an absent member may have the only copy. */
   get doubtful(): SlotBits {
     return eitherBits(this.ledWith(SlotFlag.POSSIBLE_LOSS), this.inState(SlotState.FAILING_OVER));
   }

@@ -4,7 +4,7 @@
  *
  * A node is idle after two seconds without activity: no request, no change of slots, links or members, and no work that
  * goes on from tick to tick. The next activity brings the next tick forward, and so does an epoch of a rebalance.
- * Its later steps follow answers and news from the engine (maintenance-worker.ts).
+ * Its later steps follow responses and news from the engine (maintenance-worker.ts).
  */
 import { untilBeat } from '../beat.js';
 import type { WorkerEnv } from './env.js';
@@ -13,7 +13,7 @@ export const TICK_MS = 100;
 /** As often as heartbeats are due. */
 const IDLE_TICK_MS = 500;
 const IDLE_AFTER_MS = 2_000;
-/** Delay of a hurried tick. News that arrives together shares one tick, and requests get their turn before it. */
+/** Delay of a hurried tick. News that arrives together shares one tick, and requests run before it. */
 const HURRY_MS = 5;
 
 export class Ticks {

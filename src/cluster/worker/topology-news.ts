@@ -3,7 +3,7 @@
  * workers. But that process may be dead, or slow, while a peer is an epoch ahead already and refuses what this node
  * sends. So a worker that hears of a newer epoch asks the node that named it.
  *
- * If that node goes on answering with an older topology, it is broken. Slots that this node stopped serving because of
+ * If that node goes on responding with an older topology, it is broken. Slots that this node stopped serving because of
  * the newer epoch are then served again.
  */
 import { Status } from '../../protocol/index.js';

@@ -19,7 +19,7 @@ import type { Logger } from '../log/log.js';
 
 /** The types that statfs() gives for tmpfs and ramfs. */
 const RESIDENT_TYPES: readonly number[] = [0x01021994, 0x858458f6];
-/** Bytes of a file that are searched for zeros in one turn of the event loop: some milliseconds. */
+/** Bytes of a file that are searched for zeros in one iteration of the event loop: some milliseconds. */
 const SLICE_BYTES = 16 * 2 ** 20;
 /** Reading a hole fills it again. A migration reads the old arena's tables, which are less than this share of it. */
 const TABLES_SHARE = 1 / 16;

@@ -23,7 +23,7 @@ interface ArenaOwner {
  * Does not use a memory of another cluster (unusable.ts says what becomes of it), or one with a later epoch than
  * the registry's. In the second case the registry was lost or restored while all nodes were down, and will use those
  * epoch numbers again. Also discards an old copy of the node's file: the other nodes believe that this memory has what
- * it acknowledged since. Works on another thread: the node must answer `/livez` and `/readyz` meanwhile.
+ * it acknowledged since. Works on another thread: the node must respond `/livez` and `/readyz` meanwhile.
  */
 export async function openMemory(config: Config, membership: ArenaOwner, log: Logger): Promise<NativeArena> {
   const { self, hashSeed, rf, topology, memoryUsedAtMs, incarnation } = membership;

@@ -1,7 +1,7 @@
 /**
  * Orphans are workers that outlived their daemon. A new daemon takes over their memory, starts its own workers beside
- * them (every worker has its own socket on the shared port), tells the orphans to drain, and frees their places in the
- * memory as they end. The port is open all the time.
+ * them (every worker has its own socket on the shared port), tells the orphans to drain, and frees their worker indexes
+ * in the memory as they end. The port is open all the time.
  *
  * When the memory was made for other settings, the daemon ends the orphans first: a node never has two stores.
  */
@@ -18,7 +18,7 @@ import type { PidRecord } from './pid-file.js';
 const POLL_MS = 50;
 /** A killed process ends at once, unless the kernel has to write its memory to a disk. */
 const KILL_MS_MAX = 5_000;
-/** Places for workers in a memory. */
+/** The number of worker indexes in a memory. */
 const PLACES_MAX = 16;
 
 type OrphanOptions = Pick<Config, 'farewell'> & { readonly log: Logger };
@@ -70,8 +70,8 @@ export class Orphans {
   }
 
   /**
-   * Tells orphans to end: all of them, or as many as it takes to have places for `workers` new ones. Resolves when they
-   * have ended and their places are free.
+   * Tells orphans to end: all of them, or as many as it takes to have indexes for `workers` new ones. Resolves when
+   * they have ended and their worker indexes are free.
    */
   async drain(arena: NativeArena, workers: number = PLACES_MAX): Promise<void> {
     const leaving = this.living.slice(0, Math.max(0, this.count + workers - PLACES_MAX));

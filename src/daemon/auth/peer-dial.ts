@@ -25,7 +25,7 @@ export const DIAL_MS_MAX = 2_000;
 /** TCP, TLS, hello, proof and question, and some that arrive in parts. */
 const ROUND_TRIPS_MAX = 8;
 export const TIMED_OUT = 'no answer in time';
-/** Answers to a hello are below 1 KiB. */
+/** Responses to a hello are below 1 KiB. */
 const HANDSHAKE_BYTES_MAX = 4_096;
 const NOTHING = Buffer.alloc(0);
 /** Detects machines that vanished. The silence of a running peer is noticed by its missing heartbeats. */
@@ -34,7 +34,7 @@ const KEEPALIVE_DELAY_MS = 5_000;
 export interface PeerDialling {
   /** HOST:PORT */
   readonly address: string;
-  /** The number of the node that must answer. */
+  /** The number of the node that must respond. */
   readonly number: number;
   readonly self: { readonly name: string; readonly number: number };
   /** The cluster that it must belong to, as the topology's record names it. */
@@ -57,7 +57,7 @@ export interface PeerSocket {
   readonly socket: Socket;
   /** Encrypts the connection; undefined: it does not use TLS. */
   readonly stream: NativeTlsStream | undefined;
-  /** The value of the answer to `question`. */
+  /** The value of the response to `question`. */
   readonly response: Buffer;
   /** Bits of `Feature` that both nodes have. */
   readonly features: number;
@@ -72,7 +72,7 @@ export class TlsFailure extends Error {
 
 type Outcome = Pick<PeerSocket, 'response' | 'features'>;
 
-/** A cluster's id in the answer to HELLO. */
+/** A cluster's id in the response to HELLO. */
 export const clusterIdOf = (cluster: string | undefined): string | undefined =>
   cluster ? createHash('sha256').update(cluster).digest().toString('hex', 0, CLUSTER_ID_BYTES) : undefined;
 
@@ -109,7 +109,7 @@ async function dialOnce(dialling: PeerDialling): Promise<PeerSocket> {
   }
 }
 
-/** Sends the requests that `steps` yields, and gives it their answers. Resolves to what it returns. */
+/** Sends the requests that `steps` yields, and gives it their responses. Resolves to what it returns. */
 async function converse(socket: Socket, stream: NativeTlsStream | undefined, steps: Steps): Promise<Outcome> {
   let step: IteratorResult<Buffer, Outcome> | undefined;
   let received = NOTHING;
@@ -138,7 +138,7 @@ const unencrypted = (plain: Buffer) => ({ plain, output: NOTHING, isOpen: true, 
 
 type Steps = Generator<Buffer, Outcome, ResponseFrame>;
 
-/** The dialer's side: yields requests and gets their answers. */
+/** The dialer's side: yields requests and gets their responses. */
 function* handshake(dialling: PeerDialling, binding: () => Buffer): Steps {
   const { number, self, secret, question, role = Role.PEER } = dialling;
   const credentials = peerCredentials(secret, self.number, number);
@@ -151,7 +151,7 @@ function* handshake(dialling: PeerDialling, binding: () => Buffer): Steps {
   return { response: question === undefined ? NOTHING : (yield question).value, features: welcome.features };
 }
 
-/** The answer that has arrived; undefined while it is not whole. @throws Error when it is not a good one */
+/** The response that has arrived; undefined while it is not whole. @throws Error when it is not a good one */
 function responseIn(bytes: Buffer): ResponseFrame | undefined {
   const length = frameBytes(bytes, 0) ?? 0;
   if (Math.max(length, bytes.length) > HANDSHAKE_BYTES_MAX)

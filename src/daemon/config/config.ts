@@ -30,7 +30,7 @@ import { reachable } from './wildcard.js';
 
 export { ConfigError };
 
-/** A store has 16 places for processes, and the primary process needs one. */
+/** A store has 16 indexes for processes, and the primary process needs one. */
 export const WORKERS_MAX = 15;
 const ARENA_BYTES_DEFAULT = 256 * 2 ** 20;
 

@@ -18,12 +18,12 @@ export interface Connection {
   /** The TCP socket, also if there is TLS above it. */
   readonly socket: Socket;
   readonly address: string;
-  /** Requests that are being answered. */
+  /** Requests that are being served. */
   asking: number;
 }
 
 export class Connections {
-  /** The first one has been without an answer for longest. */
+  /** The first one has been without a response for longest. */
   readonly #all = new Set<Connection>();
   readonly #byAddress = new Map<string, Connection>();
   readonly #bySocket = new WeakMap<Socket, Connection>();
@@ -69,7 +69,7 @@ export class Connections {
   onResponse(connection: Connection): void {
     connection.asking--;
     if (!this.#all.delete(connection)) return;
-    // Moves it to the end, behind all connections that wait for an answer.
+    // Moves it to the end, behind all connections that wait for a response.
     this.#all.add(connection);
     if (this.#onEmpty !== undefined) connection.socket.destroySoon();
   }
@@ -89,7 +89,7 @@ export class Connections {
   }
 
   /**
-   * Closes the connection that has been without an answer for longest. A long download looks old, so connections with
+   * Closes the connection that has been without a response for longest. A long download looks old, so connections with
    * a request are passed over, but only in the older half: a new connection needs time to send its request.
    */
   closeOldest(): void {
@@ -100,7 +100,7 @@ export class Connections {
     oldest.socket.destroy();
   }
 
-  /** Closes each connection when its request is answered. */
+  /** Closes each connection when its request has been served. */
   async close(): Promise<void> {
     clearInterval(this.#spareTimer);
     if (this.size === 0) return;

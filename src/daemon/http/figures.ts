@@ -72,13 +72,13 @@ export async function readCluster(node: NodeState) {
   return { epoch: topology.epoch, rf: topology.rf, rebalance: node.rebalance, nodes, ...assessment, regions };
 }
 
-/** By name: the statistics of the present members that answer. Never rejects. */
+/** By name: the statistics of the present members that respond. Never rejects. */
 export async function readPresent(node: NodeState): Promise<ReadonlyMap<string, Readonly<Record<string, unknown>>>> {
   const client = await node.client()?.catch(() => undefined);
   return client === undefined ? new Map() : presentStats(client, node.topology.members);
 }
 
-/** The bytes by kind of the members that answer. */
+/** The bytes by kind of the members that respond. */
 export async function readMemories(node: NodeState): Promise<ReadonlyMap<string, MemoryKinds>> {
   const [, nodes] = await readNodes(node);
   return new Map(
@@ -91,7 +91,7 @@ type ClusterTraffic = {
   readonly [List in keyof Traffic]: readonly (Traffic[List][number] & { readonly node: string })[];
 };
 
-/** Asks all members. Those that do not answer are left out. */
+/** Asks all members. Those that do not respond are left out. */
 export async function askAll<Result>(node: NodeState, question: NodeQuestion | { readonly kind: 'refusals' }) {
   const responses = node.topology.members.map(async ({ name, state }) => {
     const client = await node.client()?.catch(() => undefined);

@@ -69,7 +69,7 @@ export class Pages {
   }
 
   readonly #pages: Readonly<Record<string, Page>> = {
-    // This answer proves that the event loops of both threads run.
+    // This response proves that the event loops of both threads run.
     '/livez': () => ({ status: 200, type: TEXT_TYPE, body: 'ok\n' }),
     '/readyz': () => this.#readiness(),
     '/metrics': async (caller) => {
@@ -111,7 +111,7 @@ export class Pages {
   }
 }
 
-/** The answer to a command for a member repeats what was asked. */
+/** The response to a command for a member repeats what was asked. */
 function echoOf(command: OperatorCommand): object {
   if (!('member' in command)) return {};
   const { member } = command;

@@ -1,6 +1,6 @@
 /**
  * Serves pipelined requests one at a time. Node would start all requests of a chunk at once: a read could overtake a
- * write, and a few connections with thousands of requests each could keep the server from answering probes.
+ * write, and a few connections with thousands of requests each could keep the server from responding to probes.
  *
  * Node's parser stops in the middle of a chunk only at an upgrade to another protocol. So a request that comes before
  * the previous response has ended is treated as one. It goes back into the socket, which gets a new parser after that

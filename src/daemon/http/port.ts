@@ -5,8 +5,8 @@
  * `/v1/cache` (server.ts), and asks here only for pages and operators' commands (pages.ts). If it dies, another starts.
  * Under load, that thread shares its connections with further processes (processes/pool.ts).
  *
- * The port opens before everything else of a node, so `/livez` and `/readyz` answer during a long start. All other
- * paths answer 503 until the node has started.
+ * The port opens before everything else of a node, so `/livez` and `/readyz` respond during a long start. All other
+ * paths respond with 503 until the node has started.
  */
 import { Worker } from 'node:worker_threads';
 import { formatHostPort, type HostPort, isLoopback } from '../../formats/addresses.js';
@@ -81,7 +81,7 @@ export class HttpPort {
     log.info({ event: 'listening', transport: 'http', address }, `HTTP on ${isPlain ? 'http' : 'https'}://${address}`);
   }
 
-  /** Answers the requests in flight, and closes all connections. */
+  /** Responds to the requests in flight, and closes all connections. */
   async close(): Promise<void> {
     this.#isOpen = false;
     const thread = this.#thread;

@@ -1,4 +1,4 @@
-/** Sends answers and errors over HTTP. */
+/** Sends responses and errors over HTTP. */
 import type { ServerResponse } from 'node:http';
 import type { ProblemLog } from '../log/log.js';
 
@@ -14,7 +14,7 @@ export interface Reply {
   readonly body: string | Uint8Array;
 }
 
-/** An error that the caller gets as an answer. `code`: a HengeErrorCode, if there is one. */
+/** An error that the caller gets as a response. `code`: a HengeErrorCode, if there is one. */
 export class HttpError extends Error {
   override readonly name = 'HttpError';
   constructor(

@@ -1,5 +1,5 @@
 /**
- * The entry of the HTTP thread: puts the server together, and connects it to the main thread (port.ts).
+ * The entry point of the HTTP thread: puts the server together, and connects it to the main thread (port.ts).
  *
  * Every node has this thread, so it loads little at its start: the users' code only with `--users`, and the client at
  * the first request for `/v1/cache`.

@@ -53,7 +53,7 @@ export interface Siblings {
   readonly surplus: number;
   /** The connection has a request for `/v1/cache`. */
   noteUse(connection: Connection): void;
-  /** The connection has no TLS, and its last request was answered. */
+  /** The connection has no TLS, and its last request was served. */
   offerIdle(connection: Connection): void;
   /** A connection has ended, or left. */
   removed?(): void;
@@ -118,7 +118,7 @@ export class HttpServer {
     return this.tls?.renew(pems);
   }
 
-  /** Answers the requests in flight, and closes all connections. */
+  /** Responds to the requests in flight, and closes all connections. */
   async close(): Promise<void> {
     this.#server.close();
     await this.connections.close();

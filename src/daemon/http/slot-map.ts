@@ -62,7 +62,7 @@ function slotMapOf(topology: TopologyView, led: ReadonlyMap<string, Uint8Array>)
   return { epoch: topology.epoch, groups: [...groups.values()] };
 }
 
-/** The number of the row's node that has this mark; 0 if none has. */
+/** The number of the replica set's node that has this mark; 0 if none has. */
 function marked({ replicaSets, roles }: EpochReplicaSets, setIndex: number, mark: number): number {
   const place = roles
     .subarray(setIndex * REPLICAS_MAX, (setIndex + 1) * REPLICAS_MAX)

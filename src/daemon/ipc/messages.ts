@@ -70,7 +70,7 @@ export type SiblingMessage =
 
 export type ToWorker =
   | SiblingMessage
-  /** The answer to `awake`. */
+  /** The response to `awake`. */
   | { readonly kind: 'boot'; readonly boot: WorkerBoot }
   | ({ readonly kind: 'news' } & WorkerNews)
   | { readonly kind: 'operated'; readonly id: number; readonly outcome: OperatorOutcome }
@@ -132,5 +132,7 @@ export type FromWorker =
   /** A newer topology that the worker learned from another node and has installed. */
   | { readonly kind: 'topology'; readonly topology: TopologyView };
 
-/** A worker waits up to 12 s for other nodes' answers, besides its wait for clients. One that takes longer is stuck. */
+/**
+ * A worker waits up to 12 s for other nodes' responses, besides its wait for clients. One that takes longer is stuck.
+ */
 export const DRAIN_MS_MAX = 15_000;

@@ -29,7 +29,7 @@ export function createLog(bindings: Readonly<Record<string, unknown>>, level: st
 /** For parts of a node that a command uses. */
 export const silentLog = (): Logger => pino({ level: 'silent' });
 
-/** What a terminal shows of a line: `12:03:04 WARN: b does not answer (peer: "b")`, then the stack of an error. */
+/** A line as a terminal shows it: `12:03:04 WARN: b does not respond (peer: "b")`, then the stack of an error. */
 export function readable(line: string): string {
   // The node and its processes are the same in every line, and the message says what the event is.
   const { time, level, msg, err, node, pid, worker, event, ...fields } = JSON.parse(line) as Record<string, unknown>;

@@ -1,6 +1,7 @@
 /**
  * Logs the commands that the Redis port has refused. Workers only count them, and the primary process looks at the
- * counts. Each period has one line for a reason and command, and only a few lines in all. The rest waits for its turn.
+ * counts. Each period has one line for a reason and command, and only a few lines in all. The rest waits for a later
+ * period.
  */
 import { subjectOf, sumRefusals } from '../../status/refused-commands.js';
 import type { NativeRefusedCommands, RefusedCommand } from '../../store/index.js';

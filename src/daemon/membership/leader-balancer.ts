@@ -48,7 +48,7 @@ export interface BalancerParts {
   readonly registry: Registry;
   readonly log: Logger;
   readonly ownLoad: () => NodeLoad;
-  /** Asks all members. Those that do not answer are left out. */
+  /** Asks all members. Those that do not respond are left out. */
   readonly loads: () => Promise<Loads>;
 }
 
@@ -108,7 +108,7 @@ export class Balancer {
     if (plan !== undefined && plane.isAuto) await this.#request(plan);
   }
 
-  /** @throws ConfigError unless every member has answered, and swaps may begin in the present view */
+  /** @throws ConfigError unless every member has responded, and swaps may begin in the present view */
   async #allLoads(): Promise<Loads> {
     const { plane } = this.parts;
     const loads = await this.parts.loads();

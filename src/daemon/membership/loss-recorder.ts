@@ -111,7 +111,7 @@ export class LossRecorder {
     await this.#writing;
   }
 
-  /** @throws Error if the registry does not answer */
+  /** @throws Error if the registry does not respond */
   async acknowledge({ user, address }: Asker): Promise<void> {
     await this.#change((record) => {
       if (record.incidents.every(({ isAcknowledged }) => isAcknowledged)) return record;

@@ -6,7 +6,7 @@
  * Cancelling asks every member to stay as it is in the present list, and every node that joins to leave; the
  * coordinator then calls the change off (planned.ts).
  *
- * A member that is declared dead before its grace period is over must not answer: it still has data to hand over.
+ * A member that is declared dead before its grace period is over must not respond: it still has data to hand over.
  */
 import {
   aliveKey,
@@ -172,7 +172,7 @@ async function removeMember(
     if (record !== undefined && (await responds(record.value as MemberRecord))) {
       throw new ConfigError(`${name} answers, and has data to hand over: use henge drain ${name}`);
     }
-    // Members do not answer a node that is no member. Then the lease shows whether the member lives. A member
+    // Members do not respond to a node that is no member. Then the lease shows whether the member lives. A member
     // that is away, and out of reach despite its lease, is cut off.
     return (await registry.get(aliveKey(name))) === undefined || (plane.isMember && current.away.includes(name));
   };

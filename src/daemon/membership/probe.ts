@@ -1,5 +1,5 @@
 /**
- * Asks another node whether it lives, over its data port, where a worker answers. Each question opens a connection of
+ * Asks another node whether it lives, over its data port, where a worker responds. Each question opens a connection of
  * its own: a node that accepts no connection does not serve.
  */
 import { type MemberRecord, PROBE_MS_MIN, ProbeResponse, type ProbeResult } from '../../cluster/index.js';

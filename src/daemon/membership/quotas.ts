@@ -42,7 +42,7 @@ export interface QuotaParts {
   readonly registry: RecordStore;
   readonly plane: Pick<ControlPlane, 'records' | 'view' | 'alive' | 'isCoordinator' | 'onRecord'>;
   readonly log: Logger;
-  /** Asks all members. Those that do not answer are left out. */
+  /** Asks all members. Those that do not respond are left out. */
   readonly memories: () => Promise<ReadonlyMap<string, MemoryKinds>>;
 }
 
@@ -52,7 +52,10 @@ const DIFFERING_LOOKS_MAX = 2;
 type Change = (quotas: readonly Quota[]) => readonly Quota[];
 
 export class Quotas {
-  /** This node's changes take turns, so that they do not use up each other's attempts. Workers bound their number. */
+  /**
+   * This node's changes run one at a time, so that they do not use up each other's attempts. Workers bound their
+   * number.
+   */
   #lastChange: Promise<unknown> = Promise.resolve();
   #isFollowingFile = false;
   #whyFileUnused: string | undefined;
@@ -156,7 +159,7 @@ export class Quotas {
       const { quotas: before, counter } = this.#known.counter > stored.counter ? this.#known : stored;
       after = sorted(change(before));
       const news = after.filter((quota) => !before.some((old) => isSame(old, quota)));
-      // A silent member delays the answer, so the members are asked only if a size must be judged.
+      // A silent member delays the response, so the members are asked only if a size must be judged.
       lacksCapacity = capacity === undefined && news.length > 0 && after.some(dependsOnCapacity);
       if (lacksCapacity) return undefined;
       for (const quota of news) refuse(whyImpossible(quota, capacity));

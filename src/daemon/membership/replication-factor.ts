@@ -8,7 +8,7 @@ import type { Membership } from './join.js';
 
 export interface FactorParts {
   readonly plane: ControlPlane;
-  /** Asks all members. Those that do not answer are left out. */
+  /** Asks all members. Those that do not respond are left out. */
   readonly memories: () => Promise<ReadonlyMap<string, MemoryKinds>>;
 }
 

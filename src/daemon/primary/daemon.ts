@@ -309,7 +309,7 @@ export class Daemon implements NodeState {
       command,
       by,
     );
-    // The answer to the caller must include the change, so this does not wait for the registry's watch.
+    // The response to the caller must include the change, so this does not wait for the registry's watch.
     if (record !== undefined) this.#plane.onRecord(record);
     const isOfDemotion = command.kind === 'demote' || command.kind === 'promote' || command.kind === 'demotion';
     return isOfDemotion ? demotionOf(this.#plane, command.member) : this.rebalance;
@@ -541,7 +541,7 @@ export class Daemon implements NodeState {
     // Killed workers have been reaped by now, so the memory is in order.
     arena.close(true);
     pidFile.remove();
-    // The lease ends last, so that a node that still answers is not taken for dead.
+    // The lease ends last, so that a node that still responds is not taken for dead.
     await new Promise<void>((resolve) => this.#plane.close(resolve));
     registry.close();
     this.parts.log.info({ event: 'stopped' }, 'stopped');

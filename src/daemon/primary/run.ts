@@ -43,7 +43,7 @@ export async function runNode(input: ConfigInput): Promise<void> {
     lifetime.daemon?.readCertificates();
   });
   try {
-    // The node itself reads the secret only when its registry has answered.
+    // The node itself reads the secret only when its registry has responded.
     if (config.secretFile !== undefined) await secretsInFile(config.secretFile, warn);
     const daemon = await Daemon.start(config, { log, timeline, stop: lifetime.stopStarting });
     lifetime.begin(daemon);

@@ -1,10 +1,10 @@
 /**
  * Keeps a node's workers alive. It replaces dead workers, with growing pauses if they keep dying, and kills workers
- * that hang. A dead worker's place in the memory is reaped before another worker takes it.
+ * that hang. A dead worker's index in the memory is reaped before another worker takes it.
  *
  * A worker hangs when its heartbeat stands still: a number in the shared memory that its data plane raises at least
- * twice a second. The kernel still accepts connections for such a worker, and nobody answers them. Clients are better
- * off without it. A worker that is only short of processor time gets longer (worker-clock.ts).
+ * twice a second. The kernel still accepts connections for such a worker, and nobody responds to them. Clients are
+ * better off without it. A worker that is only short of processor time gets longer (worker-clock.ts).
  *
  * The first worker binds the ports before the others start, so that port 0 is chosen once, by the kernel.
  */
@@ -213,7 +213,7 @@ export class Supervisor {
     return [this.#past, ...this.#states.map(({ report }) => report)].reduce(addReports);
   }
 
-  /** Resolves to undefined if no worker answers. */
+  /** Resolves to undefined if no worker responds. */
   usage(within: readonly string[]): Promise<UsageReport | undefined> {
     const ready = this.#states.flatMap(({ worker, isReady }) => (isReady && worker ? [worker] : []));
     return this.#usage.ask(this.#isDraining ? [] : ready, within);
@@ -335,7 +335,7 @@ export class Supervisor {
 
   #onExit(state: WorkerState, worker: Worker, how: string): void {
     const { pid } = worker.process;
-    // Before anything else: until then the worker's locks stand, and its place could be taken with them.
+    // Before anything else: until then the worker's locks stand, and its index could be taken with them.
     if (pid !== undefined) this.parts.arena.reap(pid);
     this.#past = addReports(this.#past, { ...state.report, ...NOTHING_OPEN });
     Object.assign(state, VACANT);

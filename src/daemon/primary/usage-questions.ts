@@ -1,4 +1,4 @@
-/** Asks workers for the node's usage (worker/own-usage.ts), and matches their answers to the questions. */
+/** Asks workers for the node's usage (worker/own-usage.ts), and matches their responses to the questions. */
 import type { Worker } from 'node:cluster';
 import type { UsageReport } from '../../usage/report.js';
 import type { ToWorker } from '../ipc/messages.js';
@@ -10,7 +10,7 @@ export class UsageQuestions {
   readonly #waiting = new Map<number, (report: UsageReport | undefined) => void>();
   #lastId = 0;
 
-  /** The workers take turns. Resolves to undefined if there is none, or it does not answer. */
+  /** The workers are asked in turn. Resolves to undefined if there is none, or it does not respond. */
   async ask(workers: readonly Worker[], within: readonly string[]): Promise<UsageReport | undefined> {
     const id = ++this.#lastId;
     const worker = workers[id % workers.length];

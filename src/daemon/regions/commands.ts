@@ -149,7 +149,8 @@ async function add(parts: RegionsParts, command: Command<'region-add'>): Promise
   } finally {
     await origin.close();
   }
-  // A link keeps its place in the log. If the name now stands for another cluster, the relay finds a new term: a gap.
+  // A link keeps its position in the log. If the name now stands for another cluster, the relay finds a new term: a
+  // gap.
   const { id, term, start } = before ?? { id: freshId(parts.env.random), ...joined };
   const options = { url, seals, tls, prefixes, ...(localPrefixes && { localPrefixes }), delayMs, lagMsMax };
   const link: RegionLink = { id, origin: joined.origin, term, start, name, ...options, counter: counter + 1 };

@@ -27,7 +27,7 @@ export function connectOrigin(
     deadlineMs: WISH_MS,
   });
   let rotation = 0;
-  // The same node is asked until it fails. A node that is out of reach is asked through its seed, which then answers.
+  // The same node is asked until it fails. A node that is out of reach is asked through its seed, which then responds.
   const follow = async (wish: FollowWish): Promise<FollowGrant> => {
     const router = Henge.routerOf(cache);
     await router.known(WISH_MS);

@@ -1,6 +1,7 @@
 /**
- * A node's part in the links between regions (docs/operating/regions.md): it runs the relay if that is its turn, reads
- * the relay's report, and tells the workers when keys become misses. A cluster without links does none of this.
+ * A node's part in the links between regions (docs/operating/regions.md): it runs the relay if it is the node chosen
+ * for that, reads the relay's report, and tells the workers when keys become misses. A cluster without links does none
+ * of this.
  */
 
 import { isDeepStrictEqual } from 'node:util';

@@ -496,7 +496,7 @@ export class Metrics {
   readonly #usage: UsageMetrics;
   #lag = NO_LAG;
   #figures: NodeFigures;
-  /** The text for all scrapes in this turn of the event loop. */
+  /** The text for all scrapes in this iteration of the event loop. */
   #text: Promise<string> | undefined;
 
   /** `read` is called once for each scrape. */
@@ -552,7 +552,7 @@ export class Metrics {
     return (await Promise.all([this.#commonText(), this.#usage.text(within)])).join('\n');
   }
 
-  /** Scrapes in the same turn of the event loop share one text, because making it takes milliseconds. */
+  /** Scrapes in the same iteration of the event loop share one text, because making it takes milliseconds. */
   #commonText(): Promise<string> {
     if (this.#text !== undefined) return this.#text;
     const figures = this.read();

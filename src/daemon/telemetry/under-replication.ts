@@ -8,7 +8,7 @@ import type { AliveRecord, TopologyView } from '../../cluster/index.js';
 import { redundancyOf } from '../../ring/index.js';
 import { assess, observeRecords, type StatsResponses } from '../../status/assessment.js';
 
-/** A scrape waits no longer. Later answers serve the next one. */
+/** A scrape waits no longer. Later responses serve the next one. */
 const WAIT_MS_MAX = 500;
 
 export class UnderReplication {

@@ -16,7 +16,7 @@ const WAIT_MS_MAX = 300;
 /** Sets of rights whose reports are kept. Few users scrape a node. */
 const VIEWS_MAX = 16;
 
-/** Resolves to undefined if no worker answers. */
+/** Resolves to undefined if no worker responds. */
 export type AskUsage = (within: readonly string[]) => Promise<UsageReport | undefined>;
 /** The values of the labels, and the figure. */
 type Series = readonly [values: readonly string[], figure: number];

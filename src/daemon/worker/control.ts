@@ -1,8 +1,8 @@
 /**
- * Answers the frames that native code hands over and that are not about copies: hello, proof, topology, subscription,
- * statistics. None is on the hot path.
+ * Responds to the frames that native code hands over and that are not about copies: hello, proof, topology,
+ * subscription, statistics. None is on the hot path.
  *
- * On a node without users, a client's hello is accepted as it is. Hellos of users and of nodes are answered with a
+ * On a node without users, a client's hello is accepted as it is. Hellos of users and of nodes get a response with a
  * challenge, and only the proof that follows opens the connection (protocol/password.ts).
  */
 import { countSlots, SlotSets, type TopologyView, type WorkerCore, withoutRows } from '../../cluster/index.js';
@@ -46,7 +46,7 @@ import { LargeSlotFinder } from './large-slots.js';
 
 export interface ControlResponse {
   readonly frame: Buffer;
-  /** The guest has been greeted with this answer. */
+  /** The guest has been greeted with this response. */
   readonly isWelcome?: boolean;
   /** Close the connection after this. */
   readonly isLast?: boolean;
@@ -119,7 +119,7 @@ export class Control {
 
   /**
    * The last frame to a subscriber. It has the topology, so the client knows the next leaders, and says that no
-   * unanswered request has run or will run.
+   * outstanding request has run or will run.
    */
   farewell(): Buffer {
     return responseFrame({

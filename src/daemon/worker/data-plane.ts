@@ -6,7 +6,7 @@
  *                   ▲                            └▶ control.ts, operator-endpoint.ts: hello, topology, statistics,
  * commands
  *                   │                               forwarder.ts, redis-port.ts: FORWARD, passwords of Redis clients
- *                   └── greet(), answer(), publish() ...
+ *                   └── greet(), respond(), publish() ...
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
@@ -22,7 +22,7 @@ import { type Control, type Guest, isToldOfSlots } from './control.js';
 import type { OperatorEndpoint } from './operator-endpoint.js';
 import type { RedisPort } from './redis-port.js';
 
-/** How long connections may take to send their last answers. */
+/** How long connections may take to send their last responses. */
 const DRAIN_MS_MAX = 5_000;
 /** Longer than a write waits for its replicas, and twice as long as a forwarded request waits for a silent node. */
 const RESPONSE_MS_MAX = 12_000;
@@ -97,7 +97,7 @@ export class DataPlane {
     }
   }
 
-  /** Stops accepting, lets connections receive their last answers, closes them, and frees the worker's place. */
+  /** Stops accepting, lets connections receive their last responses, closes them, and frees the worker's index. */
   async drain(): Promise<void> {
     this.parts.native.stopListening();
     for (const server of this.#servers) server.close();
@@ -112,10 +112,10 @@ export class DataPlane {
   /**
    * Makes clients leave with no request in doubt. The node runs no more of their requests, waits until other nodes have
    * confirmed the writes, sends the farewell, and waits until the clients have closed their connections. A client that
-   * stands still reads the farewell when it goes on. If its connection were closed by then, the kernel would answer its
-   * next write with a reset, and the client would lose all unread answers. False: some clients stayed until the
+   * stands still reads the farewell when it goes on. If its connection were closed by then, the kernel would respond to
+   * its next write with a reset, and the client would lose all unread responses. False: some clients stayed until the
    * deadline. Nodes that forward requests to this one are treated like clients. Native code closes the connection of a
-   * Redis client when it has answered all that it has read from it.
+   * Redis client when it has responded to all that it has read from it.
    */
   async #dismissClients(): Promise<boolean> {
     this.parts.native.dismissClients();

@@ -34,12 +34,12 @@ const LOOKS_UNTIL_LAGGING = 3;
 const [OTHER, LED, FIRST_MEMBER] = [0, 1, 2];
 const GROUPS = 256;
 
-/** This node's place in the rows of an epoch. */
+/** This node's position in the replica sets of an epoch. */
 interface Places {
   readonly epoch: number;
   readonly standIn: SlotBits;
   readonly replicaSetOf: Uint16Array;
-  /** For each row the group of the member that this node would succeed as leader, or OTHER. */
+  /** For each replica set the group of the member that this node would succeed as leader, or OTHER. */
   readonly backed: Uint8Array;
   /** Slots that this node led when the epoch began. */
   readonly handed: SlotBits;

@@ -1,7 +1,7 @@
 /**
  * Takes operators' commands and questions from the data port. The worker checks them. The primary process runs them,
  * because only that process uses the registry and knows all workers. An orphaned worker refuses them. The worker
- * itself answers the questions about its slots and its keys (inspection/).
+ * itself responds to the questions about its slots and its keys (inspection/).
  */
 import {
   NodeQuestion,
@@ -34,7 +34,7 @@ export class OperatorEndpoint {
     private readonly inspector: Inspector,
   ) {}
 
-  /** Resolves to the frame that answers the request; never rejects. */
+  /** Resolves to the frame that responds to the request; never rejects. */
   async respond({ requestId: id, value }: ControlFrame, by: Asker, rights: Rights | undefined): Promise<Buffer> {
     const content = contentOf(value.toString());
     const inspected = this.inspector.respond(id, content, rights);
@@ -62,7 +62,7 @@ export class OperatorEndpoint {
     this.#waiting.delete(id);
   }
 
-  /** Answers all waiting commands, because the primary process has ended. */
+  /** Responds to all waiting commands, because the primary process has ended. */
   close(): void {
     for (const id of [...this.#waiting.keys()]) {
       this.operated(id, { refusal: 'the primary process of this node ended: the command may have been done' });

@@ -38,7 +38,7 @@ export class RedisPort {
         henge_node: self.name,
         henge_cluster: clusterIdOf(cluster) ?? '',
         tcp_port: port,
-        // All workers of a node give the same answers, or monitors would see restarts.
+        // All workers of a node give the same responses, or monitors would see restarts.
         process_id: process.ppid,
         run_id: createHash('sha256').update(`${self.name} ${startedAtMs}`).digest('hex').slice(0, 40),
         os: `${type()} ${release()} ${machine()}`,
@@ -61,7 +61,7 @@ export class RedisPort {
     this.native.listenRedis(descriptor);
   }
 
-  /** Answers a LOGIN. Only a node with users gets one. After a wrong password the connection keeps its user. */
+  /** Responds to a LOGIN. Only a node with users gets one. After a wrong password the connection keeps its user. */
   async login({ connection, key, value }: ControlFrame, guest: Guest): Promise<void> {
     const [user, password] = [key.toString(), value.toString()];
     const outcome = await this.users?.login({ user, password, address: this.native.address(connection) });

@@ -1,6 +1,6 @@
 /**
  * A worker process of node:cluster. It attaches to the node's store, and native code serves its socket. JavaScript
- * answers control frames (data-plane.ts) and keeps replicas in sync (cluster/worker/).
+ * responds to control frames (data-plane.ts) and keeps replicas in sync (cluster/worker/).
  *
  * The primary process sends the worker everything that it needs (messages.ts); the worker never asks the registry. It
  * ignores signals, because Ctrl-C reaches all processes and the primary process ends them in the right order.

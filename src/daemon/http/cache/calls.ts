@@ -1,8 +1,8 @@
 /**
- * Admits the calls of HTTP requests to the data port, and starts those of one turn of the event loop together.
+ * Admits the calls of HTTP requests to the data port, and starts those of one event-loop iteration together.
  *
  * The client writes at the end of each tick, and every HTTP request has a tick of its own. Without the wait for the end
- * of the turn, each request would cost a write here, and a wake-up, a read and a write in a worker.
+ * of the iteration, each request would cost a write here, and a wake-up, a read and a write in a worker.
  */
 import type { Budget } from '../budget.js';
 
@@ -11,7 +11,7 @@ export class Calls {
 
   constructor(private readonly budget: Budget) {}
 
-  /** Hot path: one immediate for each turn. @throws like Budget.take() */
+  /** Hot path: one immediate for each iteration. @throws like Budget.take() */
   async run<T>(call: () => Promise<T>): Promise<T> {
     if (!this.budget.tryTake(1)) await this.budget.take(1);
     try {

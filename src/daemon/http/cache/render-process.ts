@@ -1,4 +1,4 @@
-/** The entry of the process that renders large objects (renderer.ts). It ends with its IPC channel. */
+/** The entry point of the process that renders large objects (renderer.ts). It ends with its IPC channel. */
 import { writeFileSync } from 'node:fs';
 import { HengeError, type HengeErrorCode } from '../../../client/base/errors.js';
 import { type ObjectFormat, render } from './render.js';
@@ -15,7 +15,7 @@ const PART_BYTES = 256 * 1_024;
 
 // toJson() has its own form for bytes, but JSON.stringify would first make an array with a number for each byte.
 Reflect.deleteProperty(Buffer.prototype, 'toJSON');
-// A signal for the node's whole group must not fail the requests that the node still answers.
+// A signal for the node's whole group must not fail the requests that the node still serves.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => undefined);
 try {
   writeFileSync('/proc/self/oom_score_adj', '1000');

@@ -25,7 +25,7 @@ export function hitPercent(from, to) {
   return hits + misses > 0 ? (100 * hits) / (hits + misses) : null;
 }
 
-/** Microseconds within which `part` of the requests were answered, to the next power of two. */
+/** Microseconds within which `part` of the requests were served, to the next power of two. */
 export function percentile(from, to, part) {
   const [first] = to.nodes.values();
   const buckets = (first?.microseconds ?? []).map((_, bucket) =>

@@ -179,7 +179,7 @@ const clock = new Intl.DateTimeFormat('en-GB', { dateStyle: 'short', timeStyle: 
 let drawnAtMs;
 
 function drawHappened(happened) {
-  // The list keeps its place while somebody scrolls in it.
+  // The list keeps its position while somebody scrolls in it.
   if (happened[0]?.atMs === drawnAtMs) return;
   drawnAtMs = happened[0]?.atMs;
   const rows = happened.map(({ atMs, isTrouble, text }) =>

@@ -1,7 +1,7 @@
 /**
  * The picture of all slots, in rows of 512, each in the color of its leader. During a rebalance the slots that stay
- * fade. A slot that waits for its move has its source's color above its target's, and one that has arrived its target's.
- * While no slot moves, the picture is a low strip.
+ * fade. A slot that waits for its move has its source's color above its target's, and one that has arrived its
+ * target's. While no slot moves, the picture is a low strip.
  */
 import { onThemeChange, resolved } from '../../../charts/browser/theme.ts';
 import { Tip } from '../../../charts/browser/tip.ts';

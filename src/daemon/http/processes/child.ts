@@ -13,7 +13,7 @@ import type { FromProcess, Outcome, ProcessBoot, Question, ToProcess } from './m
 const MOVING_MAX = 16;
 /** The time for a process to end after it has closed its connections. */
 const EXIT_MS_MAX = 1_000;
-/** A process hangs after so many looks without an answer: ten seconds in which the thread itself has run. */
+/** A process hangs after so many looks without a response: ten seconds in which the thread itself has run. */
 const MISSED_LOOKS_MAX = 40;
 
 export interface ChildParts {
@@ -37,7 +37,7 @@ export class Child {
   readonly #questions = new Map<number, AbortController>();
   #connections = 0;
   #evicting = 0;
-  /** Set until the process has answered a look. */
+  /** Set until the process has responded to a look. */
   #onLoad: (() => void) | undefined;
   #missedLooks = 0;
   #hasEnded = false;
@@ -93,7 +93,7 @@ export class Child {
     this.tell({ kind: 'evict' });
   }
 
-  /** Renews `load`. A process that is late gets no connections until it has answered, and one that hangs is killed. */
+  /** Renews `load`. A process that is late gets no connections until it has responded, and one that hangs is killed. */
   async look(look: ToProcess & { readonly kind: 'look' }, waitMs: number): Promise<void> {
     if (this.#onLoad !== undefined) {
       if (++this.#missedLooks === MISSED_LOOKS_MAX) this.#kill();
@@ -107,7 +107,7 @@ export class Child {
     if (this.#onLoad !== undefined) this.#missedLooks++;
   }
 
-  /** Answers the requests in flight, and ends the process. */
+  /** Responds to the requests in flight, and ends the process. */
   async close(): Promise<void> {
     if (this.state === 'starting') this.#kill();
     if (this.state === 'serving') this.tell({ kind: 'close' });

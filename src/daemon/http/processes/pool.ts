@@ -87,7 +87,7 @@ export class Pool implements Siblings {
     for (const child of this.#children) child.tell({ kind: 'users-changed' });
   }
 
-  /** Answers the requests in flight, and closes all connections. */
+  /** Responds to the requests in flight, and closes all connections. */
   async close(): Promise<void> {
     this.#isClosing = true;
     await Promise.all([this.#server.close(), ...this.#children.map((child) => child.close())]);

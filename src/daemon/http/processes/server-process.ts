@@ -1,5 +1,5 @@
 /**
- * The entry of a further HTTP process: the same server as in the HTTP thread, for the connections that the thread
+ * The entry point of a further HTTP process: the same server as in the HTTP thread, for the connections that the thread
  * sends.
  *
  * It asks the thread for all that is limited for the node as a whole: memory for large bodies, checks of passwords, and
@@ -108,7 +108,8 @@ class ServerProcess implements Siblings {
 
   async #close(): Promise<void> {
     this.surplus = 0;
-    // A connection that has just arrived may have brought a request. Sockets are polled before the second turn ends.
+    // A connection that has just arrived may have brought a request. Sockets are polled before the second event-loop
+    // iteration ends.
     await nextIteration();
     await nextIteration();
     await this.#server.close();
@@ -139,7 +140,7 @@ class ServerProcess implements Siblings {
   }
 }
 
-// Signals for the node's whole group reach this process too. It must outlast them to answer its requests.
+// Signals for the node's whole group reach this process too. It must outlast them to respond to its requests.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {});
 process.on('disconnect', () => process.exit(0));
 process.on('uncaughtException', (err) => {

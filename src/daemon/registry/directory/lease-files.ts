@@ -4,7 +4,7 @@
  *   DIR/.leases/TOKEN     {"ttlMs":3000,"place":"..."}  what a reader must know to judge it
  *
  * The file's modification time is a counter: each keep-alive sets it one second further, starting in 1970. So a reader
- * needs one system call for each look. That call is synchronous: the kernel answers it from memory, while a round trip
+ * needs one system call for each look. That call is synchronous: the kernel serves it from memory, while a round trip
  * through Node's thread pool wakes two threads.
  *
  * A lease exists as long as its file. Its holder takes a process lock of the same name before the file appears. Readers

@@ -1,4 +1,4 @@
-/** Explains answers that do not come from etcd's JSON gateway, and says what to do. */
+/** Explains responses that do not come from etcd's JSON gateway, and says what to do. */
 
 /** Enough to recognise a page. */
 const EXCERPT_LENGTH_MAX = 120;
@@ -15,7 +15,7 @@ export const NOT_ETCD: Diagnosis = {
   remedy: 'Give --registry a client URL of etcd (usually port 2379); a proxy in between must pass on all of /v3/.',
 };
 
-/** `said` is the server's answer. `version` is set if the server says that it is etcd. */
+/** `said` is the server's response. `version` is set if the server says that it is etcd. */
 export function diagnose(said: string, version: string | undefined): Diagnosis {
   if (/HTTP request to an HTTPS server|sent to HTTPS port/.test(said)) {
     return { cause: 'the server expects TLS', remedy: 'Write https:// in --registry.' };

@@ -1,9 +1,9 @@
 /**
- * etcd v3 over its JSON gateway: POST requests over HTTP, answers and streams of JSON, 64-bit numbers as strings, keys
- * and values in base64. This file chooses the member to call, and tells from an error whether the call may be repeated.
- * The requests are in records.ts, lease.ts and watch.ts.
+ * etcd v3 over its JSON gateway: POST requests over HTTP, responses and streams of JSON, 64-bit numbers as strings,
+ * keys and values in base64. This file chooses the member to call, and tells from an error whether the call may be
+ * repeated. The requests are in records.ts, lease.ts and watch.ts.
  *
- * A call goes to the member that answered last. If that one refuses or does not answer, the call goes to the next
+ * A call goes to the member that responded last. If that one refuses or does not respond, the call goes to the next
  * member, provided that repeating it does no harm or that it was never sent. Each step has a deadline (deadline.ts).
  */
 import { once } from 'node:events';
@@ -25,9 +25,9 @@ import { ServerCertificate } from '../server-certificate.js';
 import { limitSteps } from './deadline.js';
 import { type Diagnosis, diagnose, excerptOf, NOT_ETCD } from './diagnosis.js';
 
-/** How long a member may take to answer. A linearizable read takes a round trip between members, an election 1 s. */
+/** How long a member may take to respond. A linearizable read takes a round trip between members, an election 1 s. */
 const TRY_MS_MAX = 2_000;
-/** Records are small, so a larger answer is not from our registry. */
+/** Records are small, so a larger response is not from our registry. */
 const RESPONSE_BYTES_MAX = 64 * 2 ** 20;
 /** A single member is tried twice, because it may have closed the connection of the last call. */
 const TRIES_MIN = 2;
@@ -64,7 +64,7 @@ const ErrorResponse = z.object({
 export class EtcdError extends Error {
   override readonly name = 'EtcdError';
 
-  /** `code`: the gRPC status code, if etcd answered. `isUnsent`: the call never reached etcd. */
+  /** `code`: the gRPC status code, if etcd responded. `isUnsent`: the call never reached etcd. */
   constructor(
     message: string,
     readonly code?: number,
@@ -86,13 +86,13 @@ export class EtcdError extends Error {
     return OLD_TOKEN.test(this.message);
   }
 
-  /** Another member may answer: etcd has not decided about the call. */
+  /** Another member may respond: etcd has not decided about the call. */
   get isTransient(): boolean {
     return this.code === undefined || TRANSIENT_CODES.includes(this.code);
   }
 }
 
-/** Something answers, but not etcd's gateway. A node waits, because the operator may correct the server. */
+/** Something responds, but not etcd's gateway. A node waits, because the operator may correct the server. */
 export class NoGatewayError extends EtcdError {
   /** The two parts of the message. */
   readonly diagnosis: Diagnosis;
@@ -265,7 +265,7 @@ export class EtcdGateway {
     throw new NoGatewayError(url, said, diagnose(said, version));
   }
 
-  /** Undefined: the server does not say that it is etcd. Etcd answers this without its gateway too. */
+  /** Undefined: the server does not say that it is etcd. Etcd responds to this without its gateway too. */
   async #versionAt(member: string): Promise<string | undefined> {
     const url = `${member}/version`;
     const response = await this.#exchange(this.#request(url, { method: 'GET' }).end(), url, TRY_MS_MAX).catch(() => {
@@ -285,7 +285,7 @@ export class EtcdGateway {
         });
       }
     });
-    // Once the answer has begun, its reader gets the error too.
+    // Once the response has begun, its reader gets the error too.
     request.on('error', () => {});
     const liftDeadline = limitSteps(request, tryMsMax);
     try {
@@ -295,7 +295,7 @@ export class EtcdGateway {
       return { status: response.statusCode ?? 0, text: bytes.toString() };
     } catch (error) {
       request.destroy();
-      // Node's HTTP parser says this of an answer that does not begin with `HTTP/`.
+      // Node's HTTP parser says this of a response that does not begin with `HTTP/`.
       if ((error as NodeJS.ErrnoException).code === 'HPE_INVALID_CONSTANT')
         throw new NoGatewayError(url, 'no HTTP', NOT_ETCD);
       const isAlert = /ALERT_(BAD_CERTIFICATE|CERTIFICATE_|UNKNOWN_CA)/.test(String((error as { code?: string }).code));

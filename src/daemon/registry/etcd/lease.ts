@@ -16,10 +16,10 @@ import type { EtcdRecords } from './records.js';
 
 /** etcd's status code for a lease that exists already. */
 const FAILED_PRECONDITION_CODE = 9;
-/** A distant etcd answers within this time, however short the lease is. */
+/** A distant etcd responds within this time, however short the lease is. */
 const KEEP_ALIVE_TRY_MS_MIN = 650;
 
-/** An answer without a TTL means that the lease does not exist. */
+/** A response without a TTL means that the lease does not exist. */
 const KeptAlive = z.object({ result: z.object({ TTL: z.coerce.number().default(0) }) });
 
 /** The TTL is in whole seconds, rounded towards zero, and negative for a lease that has lapsed. */
@@ -51,7 +51,7 @@ export class EtcdLease extends RecordLease {
     try {
       await records.gateway.call({ path: '/v3/lease/grant', body, schema: z.object({}), isRepeatable: true });
     } catch (error) {
-      // We chose the identifier. If the lease exists, an earlier attempt succeeded and its answer was lost.
+      // We chose the identifier. If the lease exists, an earlier attempt succeeded and its response was lost.
       if (!(error instanceof EtcdError) || error.code !== FAILED_PRECONDITION_CODE) throw error;
     }
     return new EtcdLease(records, id, ttlMs, sentMs);

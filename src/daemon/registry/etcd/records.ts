@@ -66,7 +66,7 @@ export class EtcdRecords {
     return this.#range({ ...this.rangeOf(prefix), keys_only: true });
   }
 
-  /** The revision of the whole store. The answer has the same size however many records there are. */
+  /** The revision of the whole store. The response has the same size however many records there are. */
   async revision(prefix: string): Promise<Revision> {
     return (await this.#range({ ...this.rangeOf(prefix), count_only: true })).revision;
   }

@@ -4,7 +4,7 @@
  * everything, so it does not matter why the stream ended.
  *
  * A stream may also die silently, with its connection open. So the watch checks it every few seconds, at any member
- * that answers. Every node does this, and the records grow with the cluster, so a check reads as little as it can:
+ * that responds. Every node does this, and the records grow with the cluster, so a check reads as little as it can:
  * etcd's revision; if that is news, the records' revisions; if those are news, their values. A reading covers all
  * changes up to its revision, so older ones from the stream are ignored. If a reading finds changes that the stream did
  * not tell, the stream is replaced.
@@ -123,7 +123,7 @@ export class EtcdWatch {
     try {
       return !(await this.#isFollowing()) && (await this.#readAll());
     } catch (error) {
-      // No member answers. The stream may be fine, and the next reading will tell.
+      // No member responds. The stream may be fine, and the next reading will tell.
       if (error instanceof EtcdError) return false;
       throw error;
     }

@@ -168,7 +168,7 @@ async function recordsToCopy(source: Records, target: Records): Promise<Map<Reco
   const regions = (await source.get('regions'))?.value ?? (left && { ...left, links: [], followers: [] });
   if (regions !== undefined) records.set('regions', regions);
   for (const { key, value } of await source.list('members/')) records.set(key, value);
-  // A folder does not list numbers. Above those of the members they are given without gaps.
+  // A folder does not list numbers. Above those of the members they are given consecutively.
   const highest = Math.max(0, ...(await membersIn(source)).map(({ number }) => number));
   for (let number = 1; ; number++) {
     const record = await source.get(`numbers/${number}`);

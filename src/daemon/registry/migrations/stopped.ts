@@ -10,7 +10,7 @@ import { ConfigError } from '../../config/config.js';
 import type { Records } from './dry-run.js';
 
 const POLL_MS = 200;
-/** A machine that is switched off never answers. */
+/** A machine that is switched off never responds. */
 const CONNECT_MS_MAX = 1_000;
 /** For members of releases that do not record theirs. */
 const LEASE_TTL_MS = 3_000;

@@ -1,4 +1,7 @@
-/** Answers OPERATE's questions about keys. They change nothing, and any worker can answer them for its whole node. */
+/**
+ * Responds to OPERATE's questions about keys. They change nothing, and any worker can respond to them for its whole
+ * node.
+ */
 import { z } from 'zod';
 import { reasonOf, Status, textFrame } from '../../../protocol/index.js';
 import type { Rights } from '../../auth/rights.js';
@@ -25,7 +28,7 @@ export class Inspector {
   }
 }
 
-/** An entry has all rights, and names those of its client. */
+/** A forwarder has all rights, and names those of its client. */
 function forwardedRights(content: unknown): Rights | undefined {
   const { onBehalf } = Forwarded.parse(content);
   return onBehalf && { ...onBehalf, prefixes: Buffer.alloc(0) };

@@ -1,4 +1,4 @@
-/** Answers `explain`: this node's facts about some keys. src/client/explain/ draws the conclusions. */
+/** Responds to `explain`: this node's facts about some keys. src/client/explain/ draws the conclusions. */
 import { z } from 'zod';
 import { byteText, EXPLAINED_KEYS_MAX, type KeyFacts, MISS_CAUSES, readVersion } from '../../../protocol/index.js';
 import type { NativeKeyFacts } from '../../../store/index.js';
@@ -7,7 +7,7 @@ import type { InspectionParts, Responder } from './question.js';
 
 /** By the numbers of SlotState. */
 const ROLES = ['none', 'leader', 'replica', 'filling', 'filling'] as const;
-/** Bounds an answer. The tags of any one value fit. */
+/** Bounds a response. The tags of any one value fit. */
 const WRAPPING_BYTES_MAX = 5 * 2 ** 20;
 
 const ExplainQuestion = z.object({ keys: z.array(z.base64().min(1)).max(EXPLAINED_KEYS_MAX) });

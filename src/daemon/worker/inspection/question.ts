@@ -10,7 +10,7 @@ export interface InspectionParts {
   readonly startedAtMs: number;
 }
 
-/** Takes the question's JSON, and returns that of the answer. An error is sent as a refusal. */
+/** Takes the question's JSON, and returns that of the response. An error is sent as a refusal. */
 export type Responder = (content: unknown, rights: Rights | undefined) => object | Promise<object>;
 
 /** Each prefix is compared with every key of a walk. */

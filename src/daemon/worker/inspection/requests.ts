@@ -1,5 +1,5 @@
 /**
- * Answers `monitor` and `slow` from the logs of all workers (native/store/usage/request_log.h). A monitor polls and
+ * Responds to `monitor` and `slow` from the logs of all workers (native/store/usage/request_log.h). A monitor polls and
  * brings its own position, so a node keeps no queue for it. `refusals` gives the refused Redis commands.
  */
 import { z } from 'zod';

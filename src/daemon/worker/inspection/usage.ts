@@ -1,5 +1,5 @@
 /**
- * Answers `usage` and `causes`: this node's items and reads by the shapes of their keys. src/usage/ adds them up.
+ * Responds to `usage` and `causes`: this node's items and reads by the shapes of their keys. src/usage/ adds them up.
  * `hash-tag` gives only the part on large slots, which needs no walk.
  */
 import { setImmediate as nextIteration, setTimeout as sleep } from 'node:timers/promises';
