@@ -102,14 +102,14 @@ class HengeDialect : public Dialect {
     put(out, protocol::Encoding::BYTES);
   }
 
-  // Only gets are answered with a value, which is never empty here, so a value tells a hit from a completed set.
+  // Only gets receive a value, which is never empty here, so a value tells a hit from a completed set.
   static Outcome outcomeOf(protocol::Status status, std::string_view value) {
     if (status == protocol::Status::NOT_FOUND) return Outcome::MISS;
     if (status != protocol::Status::OK) return Outcome::FAILED;
     return value.empty() ? Outcome::STORED : Outcome::HIT;
   }
 
-  // Names for statuses whose answers have no text.
+  // Names for statuses whose responses have no text.
   static std::string_view nameOf(protocol::Status status) {
     switch (status) {
       case protocol::Status::TOO_LARGE: return "too large";

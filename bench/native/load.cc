@@ -1,9 +1,10 @@
-// How it works: each connection has places for its requests in flight. An answer frees its place, found by id or by the
-// order of sending. All places freed by a chunk of answers are filled again in one write, like a pipelining client does
-// it. The clock is read once per chunk: two reads per request would take a third of the generator's time at depth 32.
+// How it works: each connection has places for its requests in flight. A response frees its place, found by id or by
+// the order of sending. All places freed by a batch of responses are filled again in one write, like a pipelining
+// client does it. The clock is read once per batch: two reads per request would take a third of the generator's time at
+// depth 32.
 //
 // Key i is "key:" and 16 digits, and its value is the key with padding. Every hit is checked for its length and its
-// key, so an answer to the wrong request counts as failed.
+// key, so a response to the wrong request counts as failed.
 #include "load.h"
 
 #include <sys/epoll.h>
@@ -25,10 +26,10 @@ namespace {
 constexpr size_t KEY_BYTES = 20;
 constexpr size_t FILL_DEPTH = 64;
 constexpr size_t FEW_CONNECTIONS = 1'000;
-// The run fails if no answer arrives for this long.
+// The run fails if no response arrives for this long.
 constexpr int SILENCE_MS_MAX = 5'000;
 constexpr size_t EVENTS_MAX = 256;
-// The generator looks for answers this long before it sleeps. Waking it would be the work of the server's processor,
+// The generator looks for responses this long before it sleeps. Waking it would be the work of the server's processor,
 // while a caller on another machine is woken by its own.
 constexpr uint64_t AWAKE_NS = 200'000;
 
@@ -79,7 +80,7 @@ struct Connection {
 
   Socket socket;
   std::vector<Place> places;
-  size_t oldest = 0;  // ordered dialects: the place of the next answer
+  size_t oldest = 0;  // ordered dialects: the place of the next response
   std::string out;
   bool isWaitingToSend = false;
 };
@@ -145,7 +146,7 @@ class Load {
     }
   }
 
-  // Hot path: runs once per chunk of answers. Does not allocate once the buffers have grown.
+  // Hot path: runs once per batch of responses. Does not allocate once the buffers have grown.
   void readReplies(Connection& connection) {
     if (!connection.socket.receive()) return;
     nowNs_ = nowNs();
@@ -201,7 +202,8 @@ class Load {
     inFlight_++;
   }
 
-  // Ids keep growing, so that none is reused while an answer to it may still come. An id modulo the depth is its place.
+  // Ids keep growing, so that none is reused while a response to it may still come. An id modulo the depth is its
+  // place.
   uint32_t idOf(size_t place) {
     const uint32_t depth = static_cast<uint32_t>(options_.depth);
     generation_ = (generation_ + 1) % (UINT32_MAX / depth - 1);

@@ -1,4 +1,4 @@
-// Closed loop: C connections with D requests in flight each. Every answer is followed at once by the next request.
+// Closed loop: C connections with D requests in flight each. Every response is followed at once by the next request.
 #pragma once
 
 #include <cstddef>

@@ -93,7 +93,7 @@ class Replay {
     return size;
   }
 
-  // Sends the written requests and waits for `wanted` answers.
+  // Sends the written requests and waits for `wanted` responses.
   void collect(size_t wanted) {
     socket_.send(&out_);
     for (size_t done = 0; done < wanted;) {

@@ -19,7 +19,7 @@ void defineDescriptors(napi_env env, napi_value exports);
 // A new worker as a JavaScript object; nullptr after it has thrown.
 napi_value makeWorker(napi_env env, const std::shared_ptr<Memory>& memory);
 
-// An arena's and a worker's install(), for the process at this place. nullptr after it has thrown.
+// An arena's and a worker's install(), for the process with this worker index. nullptr after it has thrown.
 napi_value installEpoch(napi_env env, napi_value installation, View& view, uint32_t workerIndex);
 
 // An arena's setQuotas() and quotas().

@@ -9,7 +9,7 @@ namespace henge {
 
 namespace {
 
-// The entries of a typed array. False after it has thrown: there are not as many as wanted.
+// The elements of a typed array. False after it has thrown: there are not as many as wanted.
 template <typename Element>
 bool readElements(napi_env env, const Fields& fields, const char* name, napi_typedarray_type type, size_t wanted,
                   const Element** elements) {

@@ -12,7 +12,7 @@ namespace henge {
 namespace {
 
 constexpr const char* CODE = "TLS";
-// Bytes decrypted at a time. The answer to HELLO has less than 1 KiB.
+// Bytes decrypted at a time. The response to HELLO has less than 1 KiB.
 constexpr size_t PLAIN_BYTES = 4096;
 
 struct CertificatesBox final : Box {

@@ -153,7 +153,7 @@ napi_value inspectKey(const Call& call, WorkerBox& box) {
                     facts.wrapping);
 }
 
-// Takes prefixes, a u64 position for each place (none: begin now), and the most lines.
+// Takes prefixes, a u64 position for each worker index (none: begin now), and the most lines.
 napi_value monitor(const Call& call, WorkerBox& box) {
   std::vector<std::string> prefixes;
   std::string_view given;

@@ -38,7 +38,7 @@ class Absences {
     alignas(CACHE_LINE) std::atomic<uint64_t> issued;
     alignas(CACHE_LINE) std::atomic<uint64_t> tickets[SETS][WAYS];
   };
-  static_assert(sizeof(Table) <= sizeof(Notebook), "it takes the notebook of place 0, which is never a worker's");
+  static_assert(sizeof(Table) <= sizeof(Notebook), "it takes the notebook of worker index 0, which no worker has");
 
   void revoke(uint64_t hash);
   bool isSharedByAll() const;

@@ -12,7 +12,7 @@ struct Verdict {
   enum class Kind : uint8_t {
     SURE,         // the key is not in doubt, or the write is blind
     PROVISIONAL,  // it is stored, and loses against whatever absent copies have
-    UNCACHED,     // it is answered, and not stored: its version would be hidden, and a hidden item must stay
+    UNCACHED,     // it gets a response, and is not stored: its version would be hidden, and a hidden item must stay
     REFUSED,
   };
   Kind kind = Kind::SURE;
@@ -26,7 +26,7 @@ class Admission {
  public:
   Admission(Store& store, ReplicaLinks& links) : store_(store), view_(store.view()), links_(links) {}
 
-  // False: *answer has the refusal. Hot path: a read of a slot that this node leads needs one comparison.
+  // False: *result has the refusal. Hot path: a read of a slot that this node leads needs one comparison.
   bool mayRead(const Operation& operation, OperationResult* result) const {
     const Slot& word = view_.slots[operation.slot];
     const uint32_t level = operation.flags & protocol::RequestFlag::LEVEL_MASK;
@@ -45,11 +45,11 @@ class Admission {
   bool isInDoubt(const Index& index, const Operation& operation) const {
     return Coverage(view_).isInDoubt(operation.slot) && isKeyInDoubt(index, operation);
   }
-  // For a request above level `one` whose result depends on its key's state. False: *answer has the refusal.
+  // For a request above level `one` whose result depends on its key's state. False: *result has the refusal.
   bool knowsKey(const Index& index, const Operation& operation, OperationResult* result) const {
     return !isInDoubt(index, operation) || refuseInDoubt(result);
   }
-  // For every write of every protocol that is not blind. REFUSED: *answer has the refusal.
+  // For every write of every protocol that is not blind. REFUSED: *result has the refusal.
   Verdict judgeDependent(const Index& index, const Operation& operation, OperationResult* result) const {
     return isInDoubt(index, operation) ? judgeInDoubt(index, operation, result) : Verdict();
   }

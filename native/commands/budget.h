@@ -1,6 +1,6 @@
-// The work that one connection may do before the others get their turn, on every port and for every command.
+// The work that one connection may do before the others may run, on every port and for every command.
 //
-// Work is counted in the nanoseconds that it is taken to need, so tests and the simulator get repeatable turns. The
+// Work is counted in the nanoseconds that it is taken to need, so tests and the simulator get repeatable quanta. The
 // paths that all commands take do the counting: requests, words, keys, values and replies. The clock is a backstop for
 // work that nobody counted.
 //
@@ -25,7 +25,7 @@ class Budget {
  public:
   static constexpr uint64_t QUANTUM_NS = 1'000'000;
   static constexpr uint64_t LOW_NS = QUANTUM_NS / 2;
-  // The turn of a transaction that cannot succeed with pauses, because other clients keep changing its keys.
+  // The quantum of a transaction that cannot succeed with pauses, because other clients keep changing its keys.
   static constexpr uint64_t LONG_QUANTUM_NS = 250'000'000;
 
   explicit Budget(Clock clock) : clock_(std::move(clock)) {}

@@ -1,5 +1,5 @@
 // Strings of many megabytes, which one command or reply may fill. A copy of 64 MiB into new memory takes the time of
-// fifty turns (budget.h). So they grow in place, are handed on whole, or are copied a slice at a time.
+// fifty quanta (budget.h). So they grow in place, are handed on whole, or are copied a slice at a time.
 #pragma once
 
 #include <string>

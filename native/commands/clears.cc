@@ -16,7 +16,7 @@ std::optional<protocol::Status> runClearStep(Executor& executor, const ClearScop
                        !reserved::isReserved(scope.prefix);
   RegionNotes& notes = executor.notes();
   *step = markedStep(protocol::Horizon::SOME_MARKED);
-  // A node without slots has no place for a note. The caller then asks all others.
+  // A node without slots has no room for a note. The caller then asks all others.
   if (crosses && !notes.leadsAnySlot()) return protocol::Status::OK;
   const Asker standIn = crosses ? notes.afterClear(scope, asker) : asker;
   bool isEverywhere = false;

@@ -18,7 +18,7 @@ struct ClearStep {
   uint32_t deleted = 0;
 };
 
-// The answer to a first step that has marked the keys.
+// The result of a first step that has marked the keys.
 inline ClearStep markedStep(int64_t horizon) { return {1, static_cast<uint64_t>(horizon), 0}; }
 
 // Runs the step and moves it on. No result: the asker gets the status later, and in OperationResult::number the

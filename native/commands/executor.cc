@@ -98,7 +98,7 @@ bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char
   return false;
 }
 
-// False: *answer has the refusal.
+// False: *result has the refusal.
 bool Executor::mayCountVotes(OperationResult* result) {
   return !leader_.isolation().mayBeReplaced() || worker_.admission().lacksCopies(result);
 }
@@ -162,7 +162,7 @@ void Executor::outdated(Pending pending) {
 }
 
 void Executor::tell(const Pending& pending, const OperationResult& result, std::string_view value) {
-  // The notes count a request when they pass its answer on.
+  // The notes count a request when they pass its result on.
   if (pending.asker.askers != &notes_)
     worker_.counters().durations[static_cast<size_t>(pending.asker.timed)].add(nowNs_ - pending.asker.beganNs);
   Operation operation;

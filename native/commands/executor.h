@@ -19,14 +19,14 @@ class Executor final : private Verdicts {
   Leader& leader() { return leader_; }
   const Leader& leader() const { return leader_; }
   RegionNotes& notes() { return notes_; }
-  // Called once for each chunk and tick.
+  // Called once for each time slice and tick.
   void look(uint64_t nowNs) {
     nowNs_ = nowNs;
     leader_.look(nowNs);
   }
   uint64_t nowNs() const { return nowNs_; }
 
-  // Runs a prepared operation. `out` receives the answer's value. False: the asker gets the result later.
+  // Runs a prepared operation. `out` receives the result's value. False: the asker gets the result later.
   // HOT: once for each operation; allocates only for one that waits.
   bool run(Operation* operation, const Asker& asker, char* out, OperationResult* result) {
     if (worker_.shared().crosses(*operation)) return runShared(operation, asker, out, result);

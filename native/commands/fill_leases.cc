@@ -41,7 +41,7 @@ void FillLeases::lease(const Operation& operation, const Entry& entry, Operation
   setLease(operation, entry, static_cast<uint16_t>(leaseNow() | (isOpen ? LEASE_OPEN : 0)));
 }
 
-// An item that never expires has no place for its lease, so it is copied. If there is no room, the lease is lost.
+// An item that never expires has no room for its lease, so it is copied. If there is no room, the lease is lost.
 void FillLeases::setLease(const Operation& operation, const Entry& entry, uint16_t lease) {
   const Record record(view_, entry.offset());
   if (record.hasTimes()) return record.setTimes({record.expiresAt(), lease, record.isProtected()});

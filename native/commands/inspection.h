@@ -1,4 +1,4 @@
-// Answers to operators' questions about single keys and about past reads. Asking changes nothing, and is no use of an
+// Responds to operators' questions about single keys and about past reads. Asking changes nothing, and is no use of an
 // item.
 #pragma once
 

@@ -1,8 +1,8 @@
 // A uniform sample of the keys in clients' requests, which shows the hottest ones at any load.
 //
 // This is algorithm L of Li, "Reservoir-Sampling Algorithms of Time Complexity O(n(1 + log(N/n)))", 1994. The sample
-// takes the first keys, and then replaces one at random after ever longer gaps. It looks at no request within a gap: of
-// ten million keys it copies 3,000.
+// takes the first keys, and then replaces one at random after ever longer intervals. It looks at no request within an
+// interval: of ten million keys it copies 3,000.
 #pragma once
 
 #include <cstddef>

@@ -40,7 +40,7 @@ uint32_t ReadSampler::take(uint64_t* random) {
     stride_ = std::min(stride_ * 2, 1u << 16);
   }
   weight_ = free_ > 0 ? 1 : stride_;
-  // A fixed gap could meet the same key of a loop every time.
+  // A fixed interval could meet the same key of a loop every time.
   untilSample_ = weight_ == 1 ? 1 : 1 + static_cast<uint32_t>(splitmix(random) % (2 * weight_ - 1));
   return weight;
 }

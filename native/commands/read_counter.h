@@ -24,7 +24,7 @@ class ReadSampler {
   uint32_t take(uint64_t* random);
 
   uint32_t untilSample_ = 1;
-  uint32_t weight_ = 1;  // of the read at the end of the gap
+  uint32_t weight_ = 1;  // of the read at the end of the interval
   uint32_t stride_ = 1;
   uint32_t taken_ = 0;
   uint32_t free_ = FREE;
@@ -35,7 +35,7 @@ class ReadCounter {
   explicit ReadCounter(Store& store)
       : store_(store), side_(store.side()), notebook_(side_.notebook(store.workerIndex())) {}
 
-  // Takes a GET that was answered OK or NOT_FOUND, with its value. HOT: a plain hit costs a counter and two tests.
+  // Takes a GET whose result was OK or NOT_FOUND, with its value. HOT: a plain hit costs a counter and two tests.
   void count(const Operation& operation, const OperationResult& result, const char* value) {
     const bool isPlain = (result.encoding & protocol::Encoding::KIND_MASK) < protocol::Encoding::FRESH_UNTIL;
     if (purposeOf(operation) != protocol::Purpose::APP || !isPlain || result.status != protocol::Status::OK)

@@ -1,8 +1,8 @@
-// The copies that a degraded read of one slot asks, and the sets of answers that meet every write quorum
-// (docs/internals/replication.md, rule 24). A set of copies has one bit for each rank of the slot's row.
+// The copies that a degraded read of one slot asks, and the sets of responses that meet every write quorum
+// (docs/internals/replication.md, rule 24). A set of copies has one bit for each rank of the slot's replica set.
 //
-//   answers needed            among                                          because a write may be on
-//   RF - Q + 1, in sync       the present members and stand-ins              the copies of an earlier row
+//   responses needed          among                                          because a write may be on
+//   RF - Q + 1, in sync       the present members and stand-ins              the copies of an earlier replica set
 //   all but Q - 1             the same, which may be more than RF            a stand-in or a returning member
 //   all but Q - 1             the copies by the new list of members          those, after a hand-over
 //
@@ -19,7 +19,7 @@ class ReadQuorum {
  public:
   using Ranks = uint32_t;
 
-  // `isFailover`: the former leader's row is not known, so every present copy must answer.
+  // `isFailover`: the former leader's replica set is not known, so every present copy must respond.
   ReadQuorum(const View& view, uint16_t slot, bool isFailover)
       : epoch_(view.header->epoch.load(std::memory_order_acquire)),
         rf_(static_cast<int>(view.header->rf.load(std::memory_order_relaxed))),
@@ -34,7 +34,7 @@ class ReadQuorum {
     }
   }
 
-  // A copy in another epoch may have another row, so its answer does not count.
+  // A copy in another epoch may have another replica set, so its response does not count.
   uint32_t epoch() const { return epoch_; }
   // 0: there is no copy to ask.
   uint16_t nodeAt(uint32_t rank) const { return ((voters_ | nextVoters_) >> rank & 1) != 0 ? nodes_[rank] : 0; }

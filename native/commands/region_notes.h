@@ -1,7 +1,7 @@
 // Notes: how a write under a shared prefix is remembered until the relay has it in the log for other regions
 // (docs/internals/replication.md, rules 41 and 42).
 //
-//   write the note ─▶ write the key ─▶ a majority has the note ─▶ answer the client
+//   write the note ─▶ write the key ─▶ a majority has the note ─▶ respond to the client
 //
 // A note is a protected item whose key lists the changed keys, and which has no value. It is replicated and moved like
 // any item, and the relay learns all of it from one event. It comes first, so a refusal reaches the client before
@@ -11,8 +11,8 @@
 //                                                                | "G": changes were not noted
 //                                                                | "L": acknowledged writes may be lost
 //
-// No write fails because of its note. If replicas are slow, the client gets its answer after a short wait. If there is
-// no room for a note, the slot's gap note takes its place.
+// No write fails because of its note. If replicas are slow, the client gets its response after a short wait. If there
+// is no room for a note, the slot's gap note takes its place.
 #pragma once
 
 #include <deque>
@@ -29,7 +29,7 @@ namespace henge {
 // A note that has been written, or why not.
 struct Note {
   OperationResult refusal;  // OK: it was written
-  uint64_t ticket = 0;      // 0: no answer has to wait for it
+  uint64_t ticket = 0;      // 0: no response has to wait for it
 
   bool isWritten() const { return refusal.status == protocol::Status::OK; }
 };
@@ -43,15 +43,15 @@ class RegionNotes final : public Askers {
 
   // Writes a note in this slot, for a request of `asker`. `mayMove`: another slot will do if its replicas are missing.
   Note write(uint16_t slot, std::string_view entries, const Asker& asker, bool mayMove);
-  // Gives the asker this answer when the note has its votes.
+  // Gives the asker this result when the note has its votes.
   void hold(const Note& note, const Asker& asker, const Operation& operation, const OperationResult& result,
             std::string_view value = {});
-  // Stands in for the asker of a write that waits for votes itself, and passes its answer on after the note's votes.
+  // Stands in for the asker of a write that waits for votes itself, and passes its result on after the note's votes.
   Asker after(const Note& note, const Asker& asker);
   // Stands in for the asker of a clear, and notes the clear when it has succeeded. Clears may be repeated, so this
   // order is safe, and other regions are not cleared for each attempt.
   Asker afterClear(const ClearScope& scope, const Asker& asker);
-  // Ends the use of such an asker, which gets no answer.
+  // Ends the use of such an asker, which gets no result.
   void forget(const Asker& standIn) { standIns_.erase(standIn.ticket); }
   // Notes a clear that has succeeded. No result: the asker gets `result` later.
   std::optional<protocol::Status> noteClear(const ClearScope& scope, const Asker& asker, const OperationResult& result);

@@ -1,5 +1,5 @@
-// Finds the node that leads a slot, from the rows in this node's memory. Rows are read without their locks: a wrong
-// answer costs a refusal, and the next one is right.
+// Finds the node that leads a slot, from the replica sets in this node's memory. Replica sets are read without their
+// locks: a wrong result costs a refusal, and the next one is right.
 //
 // While members change, a node without a copy does not learn when a slot is handed over. It asks the former leader, and
 // after a MOVED the next one.
@@ -25,7 +25,7 @@ class Routes {
 
   // 0: no node does.
   uint16_t leaderOf(uint16_t slot);
-  // The node has answered MOVED for this slot.
+  // The node has responded with MOVED for this slot.
   void reroute(uint16_t slot, uint16_t node);
   // This node, and all others that have a copy of a slot or are to get one, and are not away.
   const std::vector<uint16_t>& nodes();
@@ -38,7 +38,7 @@ class Routes {
   // Whether this worker has lost the node, or finds it silent (server/forwarding/forwarder_health.cc).
   bool hasFailed(uint16_t node) const { return failed_[node]; }
   void setFailed(uint16_t node, bool hasFailed) { failed_[node] = hasFailed; }
-  // Whether members of the slot's row are away, and none of them because it stops gracefully.
+  // Whether members of the slot's replica set are away, and none of them because it stops gracefully.
   bool isFailingOver(uint16_t slot) const;
 
  private:

@@ -53,7 +53,7 @@ uint64_t Walks::step(uint64_t cursor, Visit visit) {
     if (at.within >= SEGMENT_END) {
       at = Cursor{at.segment + 1, 0};
     } else if (at.within == before) {
-      break;  // the answer is full, or another worker holds the lock for long
+      break;  // the response is full, or another worker holds the lock for long
     }
   }
   return at.segment < view_.geometry.segments ? at.word() : 0;
@@ -77,7 +77,7 @@ uint64_t Walks::scan(uint64_t cursor, std::string_view prefix, KeyList* list) {
     };
     return store_.visitHomes(segment, from, HOMES_PER_LOCK, ALL_SLOTS, add);
   });
-  // Unless they are more than an answer holds: then the others are passed over.
+  // Unless they are more than a response holds: then the others are passed over.
   return next != 0 && next == cursor && list->keys > 0 ? next + CURSORS_PER_RANK : next;
 }
 

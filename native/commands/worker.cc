@@ -4,7 +4,7 @@ namespace henge {
 
 namespace {
 
-// The answer for a key whose region lags: a miss without a fill lease. A token would promise that the key is unchanged,
+// The result for a key whose region lags: a miss without a fill lease. A token would promise that the key is unchanged,
 // and callers would share a load that began before an invalidation which has not arrived.
 OperationResult hidden(const Operation& operation, OperationResult result) {
   result.status = protocol::Status::NOT_FOUND;

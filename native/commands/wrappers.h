@@ -18,7 +18,7 @@ inline bool hasTagsOrChunks(uint8_t encoding) {
 // Of an item that has a wrapper. At most the length of its value, whatever a client has stored.
 uint32_t wrapperBytesOf(const Record& record);
 
-// Adds to the answer what the operation wants to know of the item that it met. `out` has room for a value.
+// Adds to the result what the operation wants to know of the item that it met. `out` has room for a value.
 inline void describe(const Operation& operation, const Record& record, char* out, OperationResult* result) {
   if (operation.detail == Detail::NONE) return;
   result->hints |= protocol::Hint::DESCRIBED;

@@ -30,7 +30,7 @@ bool isFill(const Operation& operation, bool isPresent) {
          (!isPresent || isRefresh);
 }
 
-// Whether a write is answered EXISTS. Only the client can tell whether a version with tags or chunks is still a value.
+// Whether a write results in EXISTS. Only the client can tell whether a version with tags or chunks is still a value.
 bool refusesSet(const Operation& operation, const Record& record) {
   if ((operation.flags & protocol::RequestFlag::IF_ABSENT) != 0 || operation.opcode == protocol::Opcode::LOCK)
     return true;
@@ -38,7 +38,7 @@ bool refusesSet(const Operation& operation, const Record& record) {
          hasTagsOrChunks(record.encoding()) && record.version() == operation.ifVersion;
 }
 
-// Whether a TOUCH is answered VERSION_MISMATCH. It cannot grant protection: replicas keep their own when an expiry
+// Whether a TOUCH results in VERSION_MISMATCH. It cannot grant protection: replicas keep their own when an expiry
 // changes. So a caller who needs it says IF_PROTECTED, and sends a SET after a refusal.
 bool refusesTouch(const Operation& operation, const Record& record) {
   if ((operation.flags & protocol::RequestFlag::IF_PROTECTED) != 0 && !record.isProtected()) return true;
@@ -296,7 +296,7 @@ OperationResult Writes::remove(const Operation& operation, char* out) {
   });
 }
 
-// Gives a fill lease for a key that was missing a moment ago (fill_leases.h). `miss` is the answer without a lease.
+// Gives a fill lease for a key that was missing a moment ago (fill_leases.h). `miss` is the result without a lease.
 OperationResult Writes::leaseMissing(const Operation& operation, const OperationResult& miss) {
   const KeyPlace place{operation.hash, operation.slot};
   const OperationResult result =

@@ -44,7 +44,7 @@ class Writes {
   enum class Writing : uint8_t { ITEM, NOTE, GAP };
 
   // Secures room, locks the segment, finds the key's record, lets `decide` fill the draft, and stores it.
-  // `decide(record or null, &draft, &answer)` returns false when nothing is to be written.
+  // `decide(record or null, &draft, &result)` returns false when nothing is to be written.
   template <typename Decide>
   OperationResult write(const Operation& operation, uint32_t bytesGuess, bool sharesFragments, Decide decide);
   OperationResult put(const Operation& operation, char* out);

@@ -99,7 +99,7 @@ bool scrub(MemoryOptions options, const Constants& found, Failure* failure) {
 
 // Returns the number of records that the new arena lacks. Their ghosts keep older copies out, as after an eviction.
 uint64_t copyRecords(Source& source, Memory& memory) {
-  Store store(memory, static_cast<uint32_t>(memory.claimWorkerIndex()));  // nobody else has a place in the new arena
+  Store store(memory, static_cast<uint32_t>(memory.claimWorkerIndex()));  // the new arena has no other worker
   View& view = store.view();
   Copies copies(view, store.locker());
   WholeSlots wholeSlots(store, copies);
@@ -166,9 +166,9 @@ bool replace(Source& source, const std::string& path, MemoryOptions options, boo
   return false;
 }
 
-// Copies an arena whose only fault is that its rows are too short for a higher replication factor. The node can run
-// without that, so any obstacle leaves the file as it is. A full arena is not tried: the longer rows would push items
-// out. Nor is one that was not closed gracefully, whose node is missed already.
+// Copies an arena whose only fault is that its replica sets are too short for a higher replication factor. The node can
+// run without that, so any obstacle leaves the file as it is. A full arena is not tried: the longer replica sets would
+// push items out. Nor is one that was not closed gracefully, whose node is missed already.
 void widen(const MappedFile& file, const MemoryOptions& options, const Constants& wanted, Migration* migration) {
   const auto* header = reinterpret_cast<const Header*>(file.base);
   const Constants& found = header->constants;

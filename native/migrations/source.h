@@ -32,7 +32,7 @@ struct Source {
   uint64_t protectedBytesMax = 0;
   // It was closed in order, or the machine has run since: all its pages are of one moment.
   bool isConsistent = false;
-  // A slot changes its leader within the epoch, and only the slot's row says how far that has come.
+  // A slot changes its leader within the epoch, and only the slot's replica set says how far that has come.
   bool isHandingOver = false;
 };
 

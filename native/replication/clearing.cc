@@ -129,7 +129,7 @@ Status Clearing::run(const ClearRound& round, uint64_t* time) {
   raiseKnownEpoch(round.epoch);
   // Watchers may remember items that were evicted, of which the sweep tells nothing.
   if (store_.events().areWatched()) store_.events().note(EVENT_CLEARED, round.scope.prefix);
-  // In a later epoch this node may have answered a take-over already, without the mark.
+  // In a later epoch this node may have responded to a failover already, without the mark.
   return round.epoch == copies_.slots.installedEpoch() ? Status::OK : Status::STALE;
 }
 

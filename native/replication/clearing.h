@@ -2,7 +2,7 @@
 //
 // The node that a client asks takes all present nodes through three rounds, in one epoch (leader_clears.cc):
 //
-//   CHECK   everybody is in this epoch and has finished its take-overs. Nothing is deleted if a node is unreachable
+//   CHECK   everybody is in this epoch and has finished its failovers. Nothing is deleted if a node is unreachable
 //   MARK    each node marks the prefix up to its own latest stamp, so no later write builds on an old value
 //   RAISE   each node raises its mark to the latest of these stamps, so all copies agree on what is deleted
 //

@@ -170,8 +170,8 @@ void HandOver::noteHeir(uint16_t leader, uint32_t epoch, std::string_view slots)
   });
 }
 
-// The next leader counts if noteHeir() named it. If this node handed the slot to a whole row, every partner of that
-// moment counts too: yieldTo() has marked them as `synced`.
+// The next leader counts if noteHeir() named it. If this node handed the slot to a whole replica set, every partner of
+// that moment counts too: yieldTo() has marked them as `synced`.
 Heirs HandOver::heirsOf(uint16_t slot) {
   const Hold hold(locker_, &view_.segments[view_.segmentOf(slot)]);
   Heirs heirs;

@@ -10,7 +10,7 @@ namespace henge {
 
 namespace {
 
-// The row's leader: its first entry. 0: all nodes of the row are away.
+// The replica set's leader: its first replica. 0: all nodes of the replica set are away.
 uint16_t leaderOf(const View& view, const ReplicaSet& replicaSet) {
   return replicaSet.length == 0 || roleOf(replicaSet.replicas[0].role) == ReplicaRole::AWAY
              ? 0
@@ -18,12 +18,12 @@ uint16_t leaderOf(const View& view, const ReplicaSet& replicaSet) {
 }
 
 // Keeps a slot's leader in a new epoch during a membership change. If the source or the target of a hand-over led the
-// slot, that node goes on leading, even if the epoch's row names the other one first (docs/internals/replication.md,
-// rule 34).
+// slot, that node goes on leading, even if the epoch's replica set names the other one first
+// (docs/internals/replication.md, rule 34).
 //
-// After a missed epoch this node only knows whether it led the slot itself. And if the row names this node first, it
-// does not assume that the source still leads: it may have missed the hand-over. It then starts a failover, and learns
-// from the other nodes whether one of them leads.
+// After a missed epoch this node only knows whether it led the slot itself. And if the replica set names this node
+// first, it does not assume that the source still leads: it may have missed the hand-over. It then starts a failover,
+// and learns from the other nodes whether one of them leads.
 void keepLeader(const View& view, ReplicaSet* replicaSet, const ReplicaSet& old, const SlotMoment& before,
                 bool isConsecutive) {
   const bool isSelf = before.leader == view.nodeNumber;
@@ -55,9 +55,9 @@ bool wasHandedUnnoticed(const View& view, const ReplicaSet& old, const ReplicaSe
          (old.replicas[rank].role & ReplicaMark::GOAL) != 0;
 }
 
-// Whether a node that may have acknowledged writes is missing from the next row (docs/internals/replication.md, rule
-// 12). The end of a change of members does not count, unless a node is lost with it: every member that stays has been
-// sent everything before. A peer that is returning may have lost its arena, so it counts as missing.
+// Whether a node that may have acknowledged writes is missing from the next replica set (docs/internals/replication.md,
+// rule 12). The end of a change of members does not count, unless a node is lost with it: every member that stays has
+// been sent everything before. A peer that is returning may have lost its arena, so it counts as missing.
 bool losesCopy(const ReplicaSet& old, const ReplicaSet& next) {
   const auto isOfChange = [](const ReplicaSet& replicaSet) {
     return (replicaSet.replicas[0].role & ~ReplicaMark::ROLE) != 0;
@@ -97,11 +97,11 @@ uint64_t watermarkOf(const View& view, const ReplicaSet& replicaSet) {
   return lowest;
 }
 
-// Checks a transition of a slot whose row stays. Only the step is checked, never the state that it starts from: an
-// arena that was not closed properly may hold any state.
+// Checks a transition of a slot whose replica set stays. Only the step is checked, never the state that it starts from:
+// an arena that was not closed properly may hold any state.
 void assertTransition(const SlotMoment& before, const SlotMoment& after) {
   const bool keepsRole = isLed(before.state) == isLed(after.state) && isCopy(before.state) == isCopy(after.state);
-  assert(keepsRole && before.epoch == after.epoch && "rule 8: role and epoch change only together with the row");
+  assert(keepsRole && before.epoch == after.epoch && "rule 8: role and epoch change only with the replica set");
   const bool isPrimary = after.state == SlotState::PRIMARY;
   const int added = after.flags & ~before.flags;
   const bool seals = (added & SlotFlag::SEALED) != 0;
@@ -209,7 +209,7 @@ void setMoment(const View& view, uint16_t slot, const SlotMoment& moment) {
   const SlotMoment before = momentOf(view, slot);
   if (before.epoch != 0) assertTransition(before, moment);
   const bool beginsToLead = !isLed(before.state) && isLed(moment.state);
-  assert((!beginsToLead || before.leader == view.nodeNumber) && "rule 34: only the first node of a row leads");
+  assert((!beginsToLead || before.leader == view.nodeNumber) && "rule 34: only the first node of a replica set leads");
   view.slots[slot].leaderEpoch = moment.leaderEpoch;  // changes only after beginReplicaSet()
   cover(view, slot, moment);
   setState(view, slot, moment);
@@ -232,7 +232,7 @@ bool Installer::install(const Installation& installation) {
   Header* header = view_.header;
   if (header->epoch.load(std::memory_order_acquire) >= installation.epoch) return false;
   uint64_t clock = 0;
-  // A migrated arena has no rows either, but it has the items of its predecessor.
+  // A migrated arena has no replica sets either, but it has the items of its predecessor.
   const bool isFirst = hasNoReplicaSets(view_);
   isMigrated_ = isFirst && !isEmpty(view_);
   isReplacement_ = header->epoch.load() == 0 && !installation.isFounding && !isMigrated_;
@@ -284,7 +284,8 @@ void Installer::noteLeaving(uint16_t slot, const SlotMoment& before) const {
   if (SlotCoverage* coverage = Coverage(view_).find(slot)) coverage->completeIn = 0;
 }
 
-// Takes a node that has slept through its removal out of all rows, so that it serves nothing while it is emptied.
+// Takes a node that has slept through its removal out of all replica sets, so that it serves nothing while it is
+// emptied.
 void Installer::retire(uint32_t epoch) {
   changeSlots(view_, locker_, allSlots(view_), [&](uint16_t slot) {
     const SlotMoment before = momentOf(view_, slot);
@@ -296,8 +297,8 @@ void Installer::retire(uint32_t epoch) {
   });
 }
 
-// Empties a node that is in no row. No row names it before this has ended, so after a death the next installer repeats
-// it. `held`: the slots whose items have not been reported as dropped.
+// Empties a node that is in no replica set. No replica set names it before this has ended, so after a death the next
+// installer repeats it. `held`: the slots whose items have not been reported as dropped.
 void Installer::enter(const Installation& installation, std::string_view held) {
   LeftOvers leftOvers(view_, locker_);
   const std::string complete = leftOvers.kept();
@@ -359,8 +360,8 @@ void Installer::noteForfeit(std::string_view held, std::string_view kept) {
   view_.header->staleItemsDropped.fetch_add(forfeit_.droppedItems, std::memory_order_relaxed);
 }
 
-// Adds every node of the new rows to the table of peers. Marks those that no row names any more as leaving, unless
-// there is a link to them.
+// Adds every node of the new replica sets to the table of peers. Marks those that no replica set names any more as
+// leaving, unless there is a link to them.
 void Installer::enlist(const Installation& installation) {
   std::vector<bool> isNamed(UINT16_MAX + 1, false);
   const size_t elements = installation.replicaSetCount * REPLICAS_MAX;
@@ -379,8 +380,9 @@ void Installer::enlist(const Installation& installation) {
   }
 }
 
-// Frees the places of leaving peers that the installed rows do not name either. A node that left an epoch ago keeps its
-// place if it had a link or sent a heartbeat then, and a full table needs that place now. False: there is none.
+// Frees the table entries of leaving peers that the installed replica sets do not name either. A node that left an
+// epoch ago keeps its entry if it had a link or sent a heartbeat then, and a full table needs that entry now. False:
+// there is none.
 bool Installer::freeUnused() {
   std::bitset<PEERS_MAX> unused = leaving_;
   for (uint32_t slot = 0; slot < view_.slotCount(); slot++) {
@@ -400,7 +402,7 @@ bool Installer::freeUnused() {
   return unused.any();
 }
 
-// Adds a node to the table of peers, for which items may have to go. NO_PEER: there is no place for it.
+// Adds a node to the table of peers, for which items may have to go. NO_PEER: there is no room for it.
 uint32_t Installer::addPeer(uint16_t node) {
   uint32_t peer = NO_PEER;
   evictUntil([&] {
@@ -423,8 +425,8 @@ void Installer::evictUntil(Allocate allocate) {
   kept.close();
 }
 
-// Frees the places of peers that leave. A peer that leads no slot any more may write its watermark again: noteReign()
-// has kept the old one with each slot that it led.
+// Frees the table entries of peers that leave. A peer that leads no slot any more may write its watermark again:
+// noteReign() has kept the old one with each slot that it led.
 void Installer::reviewPeers() {
   for (uint32_t i = 0; i < PEERS_MAX; i++) {
     Peer& peer = view_.peers[i];
@@ -445,7 +447,7 @@ ReplicaSet Installer::replicaSetOf(const Installation& installation, uint16_t sl
   return replicaSet;
 }
 
-// What a slot's new row means for this node.
+// What a slot's new replica set means for this node.
 SlotArrival Installer::arrivalOf(const Installation& installation, const ReplicaSet& old,
                                  const ReplicaSet& replicaSet) const {
   const int rank = replicaSet.rankOf(THIS_NODE);
@@ -487,7 +489,7 @@ void Installer::installSlot(const Installation& installation, uint16_t slot) {
 // watermark: later ones say nothing about slots that it no longer leads.
 void Installer::noteReign(ReplicaSet* replicaSet, const SlotMoment& before, const SlotMoment& after,
                           const ReplicaSet& old) const {
-  // The target of an unanswered hand-over may have led, and no watermark says which of its writes this node has.
+  // The target of a hand-over without a response may have led, and no watermark says which of its writes this node has.
   if (!isContiguous(before, after.epoch) || isGiven(before)) return;
   if (before.leader == after.leader) {
     replicaSet->leaderBefore = old.leaderBefore;

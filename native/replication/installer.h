@@ -1,4 +1,4 @@
-// Installs an epoch in a node's store. Each slot's state, its row and the bits of its replicas (peers.h) change
+// Installs an epoch in a node's store. Each slot's state, its replica set and the bits of its replicas (peers.h) change
 // together, under the segment's lock (docs/internals/replication.md, rules 8 and 11). The primary process installs, or
 // any worker that learns of an epoch first.
 //
@@ -72,30 +72,30 @@ class Installer {
   Locker locker_;
   uint32_t workerIndex_;
   Forfeit forfeit_;
-  bool isLeaving_ = false;         // this is the first epoch that names the node in no row
+  bool isLeaving_ = false;         // this is the first epoch that names the node in no replica set
   bool mayKeep_ = false;           // the exception for one copy applies
   bool isMigrated_ = false;
   bool isReplacement_ = false;     // the arena is empty, and an earlier one may have taken writes
   std::vector<uint8_t> peerOf_;    // by node number
-  std::bitset<PEERS_MAX> leaving_;  // peers that no row names any more
+  std::bitset<PEERS_MAX> leaving_;  // peers that no replica set names any more
   std::bitset<PEERS_MAX> leading_;  // peers that lead a slot
 };
 
-// The same for the primary process, which has place 0.
+// The same for the primary process, which has worker index 0.
 inline bool install(Memory& memory, const Installation& installation) {
   return Installer(memory.view(), 0).install(installation);
 }
 inline void resume(Memory& memory, bool isWhole) { Installer(memory.view(), 0).resume(isWhole); }
 
-// Moves the entry of this rank to the leader's place; the others keep their order.
+// Moves the replica of this rank to the leader's position; the others keep their order.
 void putFirst(ReplicaSet* replicaSet, uint32_t rank);
 // Read and change a slot's state as one. The caller holds the segment's lock.
 SlotMoment momentOf(const View& view, uint16_t slot);
 void setMoment(const View& view, uint16_t slot, const SlotMoment& moment);
 void changeFlags(const View& view, uint16_t slot, uint8_t cleared, uint8_t set);
-// Changes a slot's row; the caller then sets its state. If the process dies in between, a new row must not stand beside
-// an old state. So the slot has state NONE and epoch 0 meanwhile: the next process to install finds a gap, and trusts
-// nothing of it.
+// Changes a slot's replica set; the caller then sets its state. If the process dies in between, a new replica set must
+// not stand beside an old state. So the slot has state NONE and epoch 0 meanwhile: the next process to install finds an
+// epoch missing, and trusts nothing of it.
 void beginReplicaSet(const View& view, uint16_t slot, const ReplicaSet& replicaSet);
 
 }  // namespace henge

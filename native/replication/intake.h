@@ -1,5 +1,5 @@
 // Takes items from other nodes: apply() takes writes of the slot's leader, merge() takes items that a walk sends
-// (catch-up, take-over) or a quorum read found. The newest version wins, so items may come twice, late or in any order.
+// (catch-up, failover) or a quorum read found. The newest version wins, so items may come twice, late or in any order.
 //
 // An item is taken from the slot's leader, in every epoch since it began to lead. While this node leads, merge() takes
 // items from any node. Both are checked under the segment's lock (docs/internals/replication.md, rule 4).

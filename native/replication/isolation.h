@@ -2,7 +2,7 @@
 //
 // Replicas refuse a leader of an old epoch, but only if they know the new one. A whole replica set that is cut off or
 // paused would go on confirming its own reads, while stand-ins take writes to the same keys. That needs two things: the
-// registry has not heard from this node, and enough other members for a quorum have not answered it in its epoch.
+// registry has not heard from this node, and enough other members for a quorum have not responded to it in its epoch.
 #pragma once
 
 #include <algorithm>
@@ -20,7 +20,7 @@ class Isolation {
 
   Isolation(const View& view, Clearing& clearing) : view_(view), clearing_(clearing) {}
 
-  // A peer that knows no later epoch has answered a heartbeat, which was sent so long ago.
+  // A peer that knows no later epoch has responded to a heartbeat, which was sent so long ago.
   void heard(uint16_t node, uint64_t ageMs) { silentAtMs_[node] = steadyMs(view_) + SILENT_MS - ageMs; }
 
   // The caller holds no lock. HOT: once for each request above level `one`; reads the clock.

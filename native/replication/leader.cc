@@ -76,7 +76,7 @@ uint32_t Leader::takeEpochAhead() {
   return heard > copies_.slots.installedEpoch() ? heard : 0;
 }
 
-// A linear search will do: there are as many links as other nodes, and one answer stands for many frames.
+// A linear search will do: there are as many links as other nodes, and one response stands for many frames.
 Link* Leader::linkOf(int32_t connection) {
   for (const std::unique_ptr<Link>& link : links_) {
     if (link != nullptr && link->connection() == connection) return link.get();
@@ -91,7 +91,7 @@ Link* Leader::linkTo(uint16_t node) {
   return nullptr;
 }
 
-// Tells the store whether the link is full. All unanswered requests count, not only writes.
+// Tells the store whether the link is full. All outstanding requests count, not only writes.
 void Leader::weigh(Link& link) {
   copies_.links.setFull(link.handle(), link.isFull(copies_.links.isFull(link.handle())));
 }
@@ -109,7 +109,7 @@ bool Leader::hear(int32_t connection, const Reply& reply) {
     weigh(*link);
     return true;
   }
-  // One OK answers all writes up to the one it names. Any other answer is for the oldest request alone.
+  // One OK acknowledges all writes up to the one it names. Any other response is for the oldest request alone.
   uint32_t tookEffect = 0;
   std::optional<UnderWay> request = link->end(reply.id);
   while (request && request->id != reply.id) {
@@ -315,7 +315,7 @@ void Leader::read(Pending pending) {
 }
 
 // Runs a quorum read again, after a newer version was taken from a replica. Votes for the old version are void. The
-// read fails if the table has become full: its new answer may be much larger than the old one.
+// read fails if the table has become full: its new response may be much larger than the old one.
 void Leader::readAgain(uint64_t ticket) {
   Pending pending = *pendings_.find(ticket);
   pendings_.close(ticket);
@@ -376,9 +376,10 @@ void Leader::askOthers(uint64_t nowMs) {
 
 // Sends a pending write to replicas that were not asked yet. False: it needs another look.
 //
-// Acknowledgements count as long as this node leads without a gap. When another node leads, the next leader counts as
-// one acknowledgement; if this node handed the slot over, every partner does. Later leaders do not count: the one in
-// between may have changed the key without having seen the write (docs/internals/replication.md, rule 25).
+// Acknowledgements count as long as this node leads without interruption. When another node leads, the next
+// leader counts as one acknowledgement; if this node handed the slot over, every partner does. Later leaders do not
+// count: the one in between may have changed the key without having seen the write (docs/internals/replication.md, rule
+// 25).
 bool Leader::askOthersFor(uint64_t ticket) {
   Pending* pending = pendings_.find(ticket);
   const uint32_t leaderEpoch = copies_.slots.leaderEpochOf(pending->slot);
@@ -444,9 +445,9 @@ bool Leader::failIfHopeless(const Pending& pending) {
   return true;
 }
 
-// Takes back the acknowledgements of replicas that have no vote any more, because the slot's row has changed. Otherwise
-// some of the old row and some of the new one could add up to a majority of neither (docs/internals/replication.md,
-// rule 32).
+// Takes back the acknowledgements of replicas that have no vote any more, because the slot's replica set has changed.
+// Otherwise some of the old replica set and some of the new one could add up to a majority of neither
+// (docs/internals/replication.md, rule 32).
 void Leader::dropVotes(Pending* pending) {
   for (uint32_t link = 0; pending->acknowledged.any() && link < PEERS_MAX; link++) {
     if (!pending->acknowledged.test(link) || copies_.links.hasVote(pending->slot, link)) continue;

@@ -1,17 +1,17 @@
 // The leader's half of replication: this worker's links to other nodes, the frames it sends on them, and the clients'
-// requests that wait for answers.
+// requests that wait for responses.
 //
-//   write ─▶ Writes notes it in the rings of the row's links, under the segment's lock
-//         ─▶ a REPLICATE on each of these links, in the same order ─▶ OK removes it from the ring, any other answer
+//   write ─▶ Writes notes it in the rings of the replica set's links, under the segment's lock
+//         ─▶ a REPLICATE on each of these links, in the same order ─▶ OK removes it from the ring, any other response
 //            marks it as missed
-//   `quorum`, `all`: the client's answer waits in the pending table until enough replicas said OK
-//      a replica refused, or its link ended ─▶ other replicas of the row are asked, also those of a newer epoch
+//   `quorum`, `all`: the client's response waits in the pending table until enough replicas said OK
+//      a replica refused, or its link ended ─▶ other replicas of the set are asked, also those of a newer epoch
 //      another node leads the slot now and has taken everything over ─▶ that node has the write
 //      too few voters are left before a hand-over ─▶ the other replicas are asked, and count after it
 //   a write that the key's state refused: it waits like a write, but asks by QUERY whether the replicas have that state
-//   quorum read: QUERY asks the replicas for the version that was read; the client's answer waits until enough have it.
+//   quorum read: QUERY asks the replicas for the version read; the client's response waits until enough have it.
 //      a replica has a newer version ─▶ this node takes it, and reads again
-//   clear: all present nodes answer each of its rounds (leader_clears.cc)
+//   clear: all present nodes respond to each of its rounds (leader_clears.cc)
 //
 // The rings in shared memory and the queues of the links have the same writes in the same order. So after this
 // process's death, another one knows which writes may not have arrived. The leader knows no socket
@@ -50,7 +50,8 @@ class Leader {
  public:
   // How long a request without a deadline waits for other nodes.
   static constexpr uint64_t WAIT_MS = 5'000;
-  // A busy client may send the last request of a call with a millisecond left, and reads the response a turn later.
+  // A busy client may send the last request of a call with a millisecond left, and reads the response an event-loop
+  // iteration later.
   static constexpr uint64_t WAIT_MS_MIN = 50;
   static uint64_t waitMsFor(uint64_t deadlineMs) {
     return deadlineMs > 0 ? std::max(deadlineMs, WAIT_MS_MIN) : WAIT_MS;
@@ -70,12 +71,12 @@ class Leader {
   // Makes the connection the link to a node. False: the node has a link already, or all links are taken.
   // `features`: the bits of protocol::Feature that both nodes have.
   bool linkUp(int32_t connection, uint16_t node, uint32_t features);
-  // The connection ended: all its requests under way count as not answered.
+  // The connection ended: all its requests under way count as having no response.
   void linkDown(int32_t connection);
   // Notes a request of JavaScript, which the caller sends with the returned id. 0: there is no link, or it has too many
   // under way.
   uint32_t beginOwn(int32_t connection, size_t bytes, uint32_t handOverEpoch);
-  // Ends such a request, whose answer the caller has taken itself.
+  // Ends such a request, whose response the caller has taken itself.
   void endOwn(int32_t connection, uint32_t id);
   size_t outstandingBytes(int32_t connection) {
     const Link* link = linkOf(connection);
@@ -83,9 +84,9 @@ class Leader {
   }
   std::vector<LinkReply> takeReplies() { return std::exchange(replies_, {}); }
   bool hasReplies() const { return !replies_.empty(); }
-  // Takes an answer that came on a link. False: it answers no request under way. HOT: once for each chunk of writes.
+  // Takes a response that came on a link. False: it matches no request under way. HOT: once for each batch of writes.
   bool hear(int32_t connection, const Reply& reply);
-  // The newest epoch that answers have named since the last call, if it is not installed here; else 0.
+  // The newest epoch that responses have named since the last call, if it is not installed here; else 0.
   uint32_t takeEpochAhead();
 
   // ---- requests ----
@@ -104,7 +105,7 @@ class Leader {
   size_t waiting() const { return pendings_.size(); }
   // Sends a write to the replicas, and keeps the request until enough of them have it.
   void write(Pending pending, const Written& written);
-  // Keeps a write that has changed nothing, until enough replicas have the version in its answer, or a newer one.
+  // Keeps a write that has changed nothing, until enough replicas have the version in its response, or a newer one.
   void check(Pending pending);
   // Sends a write to the replicas. `ticket` names the request that waits for it, if any. HOT: once for each write.
   void send(const Written& written, uint64_t ticket = 0);
@@ -115,7 +116,7 @@ class Leader {
   std::optional<protocol::Status> clear(const ClearScope& scope, uint8_t level, const Asker& asker, bool* isEverywhere);
 
   // Tells replicas which items were used. Ends requests whose deadline has passed, and reads of slots that another node
-  // leads now. Sends writes to more replicas if too few were asked. Called once for each chunk; cheap when nothing
+  // leads now. Sends writes to more replicas if too few were asked. Called once for each time slice; cheap when nothing
   // waits.
   void look(uint64_t nowNs);
 

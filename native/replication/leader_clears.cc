@@ -54,9 +54,9 @@ std::optional<Status> Leader::clear(const ClearScope& scope, uint8_t level, cons
   return status;
 }
 
-// Runs the pending round here and sends it to the others; without others, all rounds. No result: answers must come.
+// Runs the pending round here and sends it to the others; without others, all rounds. No result: responses must come.
 std::optional<Status> Leader::runRounds(Pending* pending) {
-  assert(pending->outstanding == 0 && "rule 15: a round begins when all nodes have answered the one before");
+  assert(pending->outstanding == 0 && "rule 15: a round begins when all nodes have responded to the one before");
   for (;; pending->round.kind = nextOf(pending->round.kind)) {
     ClearRound round = pending->round;
     round.scope.prefix = pending->key;
@@ -78,7 +78,7 @@ std::optional<Status> Leader::runRounds(Pending* pending) {
 void Leader::hearRound(const UnderWay& request, const Reply& reply) {
   Pending* pending = pendings_.find(request.ticket);
   if (pending == nullptr) return;
-  assert(pending->kind == Pending::Kind::CLEAR && pending->outstanding > 0 && "rule 15: a node answers a round once");
+  assert(pending->kind == Pending::Kind::CLEAR && pending->outstanding > 0 && "rule 15: a node responds once a round");
   const bool isOk = reply.status == static_cast<uint8_t>(Status::OK) && reply.value.size() == sizeof(uint64_t);
   if (!isOk || load<uint64_t>(reply.value.data()) >> 16 >= SINCE_NOTHING) return fail(*pending);
   pending->round.time = std::max(pending->round.time, load<uint64_t>(reply.value.data()));

@@ -1,8 +1,8 @@
 // A worker's link to another node: a connection that the worker opened, the requests under way on it, and their bytes.
 //
 // All requests of a link are numbered together. Writes and queries wait in a queue: the other node's native code
-// answers them in order, and an OK to a write answers all writes before it. Requests of JavaScript wait in a short
-// list, since JavaScript answers them in any order.
+// responds to them in order, and an OK to a write acknowledges all writes before it. Requests of JavaScript wait in a
+// short list, since JavaScript responds to them in any order.
 #pragma once
 
 #include <algorithm>
@@ -26,12 +26,12 @@ struct Question {
   std::string_view key;
 };
 
-// An answer on a connection that this worker opened.
+// A response on a connection that this worker opened.
 struct Reply {
   uint8_t status = 0;
   uint8_t hints = 0;
   uint32_t id = 0;
-  uint32_t epoch = 0;  // that a STALE names; 0 in other answers
+  uint32_t epoch = 0;  // that a STALE names; 0 in other responses
   std::string_view extras;
   std::string_view value;
   size_t frameBytes = 0;  // the whole frame; 0: it is incomplete
@@ -50,9 +50,9 @@ class LinkOutlet {
   ~LinkOutlet() = default;
 };
 
-// An answer to a request of JavaScript. Owns its bytes.
+// A response to a request of JavaScript. Owns its bytes.
 struct LinkReply {
-  static constexpr uint8_t LOST = 0xff;  // a status: the link ended before the answer came
+  static constexpr uint8_t LOST = 0xff;  // a status: the link ended before the response came
 
   int32_t connection;
   uint32_t requestId;
@@ -61,7 +61,7 @@ struct LinkReply {
   std::string value;
 };
 
-// A request of JavaScript that was not answered yet.
+// A request of JavaScript that has no response yet.
 struct OwnRequest {
   uint32_t id;
   uint32_t bytes;
@@ -72,13 +72,13 @@ struct UnderWay {
   enum class Kind : uint8_t { REPLICATE, QUERY, USED, CLEAR_ROUND, CLEAR_MARKS };
   uint32_t id;
   uint32_t bytes;
-  uint64_t ticket;  // of the client's request that waits for the answer (pending.h); 0: none
+  uint64_t ticket;  // of the client's request that waits for the response (pending.h); 0: none
   Kind kind;
 };
 
 class Link {
  public:
-  // With this many unanswered bytes a link is full, and writes are marked as missed instead of sent.
+  // With this many outstanding bytes a link is full, and writes are marked as missed instead of sent.
   static constexpr size_t OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024;
   // Limit of JavaScript's requests under way. Ordinary traffic has some dozens.
   static constexpr size_t OWN_REQUESTS_MAX = 1024;

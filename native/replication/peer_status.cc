@@ -104,8 +104,8 @@ PeerNews PeerStatus::news(uint16_t node) const {
           view_.peers[peer].watermark.load(std::memory_order_relaxed) & ~WATERMARK_STANDS};
 }
 
-// The workers' places are read before the rings. A worker that begins its next chunk in between has put all writes of
-// the last one into a ring by then.
+// The workers' clocks are read before the rings. A worker that begins its next time slice in between has put all writes
+// of the last one into a ring by then.
 uint64_t PeerStatus::watermarkMs(uint16_t node) const {
   uint64_t lowest = nowMs(view_);
   for (uint32_t i = 1; i < WORKER_INDEXES_MAX; i++) {

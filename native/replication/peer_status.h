@@ -9,7 +9,7 @@ namespace henge {
 // A replica that may lack older writes than this serves no `nearest` reads (docs/internals/replication.md, rule 12).
 constexpr uint64_t NEAREST_LAG_MS_MAX = 2'000;
 
-// Whether that holds for the slots that the peer at this place of the table leads. HOT: for each `nearest` read.
+// Whether that holds for the slots that the peer at this position of the table leads. HOT: for each `nearest` read.
 inline bool lagsBehind(const View& view, uint32_t peer, uint64_t storeMs) {
   if (peer >= PEERS_MAX || view.peers[peer].incarnation.load(std::memory_order_relaxed) == 0) return false;
   const auto aheadMs = static_cast<uint64_t>(view.peers[peer].clockAheadMs.load(std::memory_order_relaxed));

@@ -1,5 +1,5 @@
 // Clients' requests that wait for other nodes. A `quorum` or `all` write waits for acknowledgements, a quorum read
-// until a majority has the version that it read. Each answer of a replica is a vote, and each request needs some of
+// until a majority has the version that it read. Each response of a replica is a vote, and each request needs some of
 // them. A read fails as soon as too few votes can still come. A write may have been applied, so it is sent to other
 // replicas (leader.h). It fails at its deadline, or when another node leads and no further vote can come.
 //
@@ -63,7 +63,8 @@ struct Pending {
   OperationResult result;  // its result, which the asker gets when the request has its votes
   std::string value;
 
-  // WRITE: the first epoch in which this node led the slot without a gap, and the last one that was checked.
+  // WRITE: the first epoch in which this node led the slot without interruption, and the last one that was
+  // checked.
   uint32_t leaderEpoch = 0;
   uint32_t ledInEpoch = 0;
   size_t sentBytes = 0;    // WRITE: of the key and value that it has put on links

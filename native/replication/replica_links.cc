@@ -15,8 +15,8 @@ uint32_t acksOf(uint8_t level, uint32_t rf) {
   return level == WriteLevel::ALL && rf > 0 ? rf - 1 : 0;
 }
 
-// Notes a write that an absent member misses, if the row has no quorum of two nodes or more. Later leaders assume that
-// such a row took no writes unless they are told (docs/internals/replication.md, rule 19).
+// Notes a write that an absent member misses, if the replica set has no quorum of two nodes or more. Later leaders
+// assume that such a replica set took no writes unless they are told (docs/internals/replication.md, rule 19).
 void noteIfLone(const View& view, uint16_t slot) {
   const uint32_t epoch = view.slots[slot].epoch;
   if (view.header->loneWriteEpoch.load(std::memory_order_relaxed) >= epoch) return;

@@ -35,7 +35,7 @@ class ReplicaLinks {
   // False too while an epoch with another replication factor is being installed, and has not reached the slot.
   bool needsAcks(uint8_t level, uint16_t slot, uint32_t acks) const;
   // Lists the links that can take a frame for this slot now, and whose acknowledgement counts towards a level. `links`
-  // has REPLICAS_MAX - 1 places.
+  // has REPLICAS_MAX - 1 elements.
   uint32_t votersUp(uint16_t slot, uint8_t* links) const;
   // Whether the node's acknowledgement counts for this slot now.
   bool hasVote(uint16_t slot, uint32_t peer) const;

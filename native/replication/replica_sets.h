@@ -1,4 +1,4 @@
-// Functions that the parts of Copies share: the walk over a set of slots, and questions about a slot's row.
+// Functions that the parts of Copies share: the walk over a set of slots, and questions about a slot's replica set.
 #pragma once
 
 #include "../store/lock.h"
@@ -27,8 +27,8 @@ void changeSlots(View& view, Locker& locker, std::string_view slots, Change chan
   }
 }
 
-// Whether an acknowledgement of the row's entry with this role counts towards a level. While the list of members
-// changes, the old row counts until the slot is handed over or settled, and the new row from then on
+// Whether an acknowledgement of the replica with this role counts towards a level. While the list of members
+// changes, the old replica set counts until the slot is handed over or settled, and the new replica set from then on
 // (docs/internals/replication.md, rule 32).
 inline bool isVoterOf(const ReplicaSet& replicaSet, uint8_t role, bool isSettled) {
   const uint8_t leaders = replicaSet.replicas[0].role;
@@ -45,7 +45,7 @@ inline bool isGoal(const ReplicaSet& replicaSet, int rank) {
   return rank > 0 && (replicaSet.replicas[rank].role & ReplicaMark::GOAL) != 0;
 }
 
-// Returns the peer's place in the table, and adds the peer if it has none. NO_PEER: there is no room for it.
+// Returns the peer's position in the table, and adds the peer if it has none. NO_PEER: there is no room for it.
 uint32_t addPeer(View& view, uint32_t workerIndex, uint16_t node);
 
 }  // namespace henge

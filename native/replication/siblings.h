@@ -11,7 +11,7 @@ class Siblings {
   Siblings(const Siblings&) = delete;
   Siblings& operator=(const Siblings&) = delete;
 
-  // Whether this worker does the node's background work: the live worker with the lowest place does.
+  // Whether this worker does the node's background work: the live worker with the lowest worker index does.
   bool isMaintenanceWorker() const;
   // The live worker that serves the fewest connections; this one if none serves fewer.
   uint32_t idlest() const;

@@ -2,16 +2,17 @@
 // 18). Pure functions; the callers hold the segment's lock. The table shows the next state when an epoch is installed,
 // and when a process resumes an arena that may have lost writes:
 //
-//   state         epoch: this node leads       epoch: it has a replica        epoch: no copy  resumed, in doubt
-//   NONE          FAILING_OVER, first PRIMARY  JOINING                        NONE            NONE
-//   PRIMARY       PRIMARY, gap FAILING_OVER    JOINING                        NONE            FAILING_OVER
-//   REPLICA       FAILING_OVER                 REPLICA, gap or other JOINING  NONE            JOINING
-//   JOINING       FAILING_OVER                 JOINING                        NONE            JOINING
-//   FAILING_OVER  FAILING_OVER                 JOINING                        NONE            FAILING_OVER
+//   state         epoch: this node leads       epoch: it has a replica         epoch: no copy  resumed, in doubt
+//   NONE          FAILING_OVER, first PRIMARY  JOINING                         NONE            NONE
+//   PRIMARY       PRIMARY, skip FAILING_OVER   JOINING                         NONE            FAILING_OVER
+//   REPLICA       FAILING_OVER                 REPLICA, skip or other JOINING  NONE            JOINING
+//   JOINING       FAILING_OVER                 JOINING                         NONE            JOINING
+//   FAILING_OVER  FAILING_OVER                 JOINING                         NONE            FAILING_OVER
 //
-// "gap": the epoch before this one was never installed here, so another node may have led meanwhile. "other": the
-// leader has changed. hand_over.h has the hand-overs within an epoch. In a cluster with one copy (rf 1) the
-// slot's node is PRIMARY at once, unless it knows that another node led: there is nobody to take over from.
+// "skip": the epoch before this one was never installed here, so another node may have led
+// meanwhile. "other": the leader has changed. hand_over.h has the hand-overs within an epoch. In a cluster with one
+// copy (rf 1) the slot's node is PRIMARY at once, unless it knows that another node led: there is nobody to take over
+// from.
 #pragma once
 
 #include "../store/replication.h"
@@ -23,7 +24,7 @@ struct SlotMoment {
   uint8_t flags = 0;
   uint32_t epoch = 0;
   uint16_t leader = 0;       // 0: nobody
-  uint32_t leaderEpoch = 0;  // since which epoch it leads without a gap, as far as this node knows
+  uint32_t leaderEpoch = 0;  // since which epoch it leads without interruption, as far as this node knows
 };
 
 // This node led the slot and offered it to the next leader, and does not know whether that one took it.
@@ -39,7 +40,7 @@ struct SlotArrival {
   bool isCopy = false;
   bool isFounding = false;
   bool isAlone = false;  // the cluster keeps one copy, and no other node has one
-  bool hasLostCopy = false;  // a node that may have acknowledged writes has left the row
+  bool hasLostCopy = false;  // a node that may have acknowledged writes has left the replica set
   bool wasBypassed = false;  // the leader is lost, and a stand-in acknowledged its writes beside this node
 };
 

@@ -21,7 +21,7 @@ class SlotStates {
   bool isStorable(const Version& version) const {
     return isPossible(version.epoch) && version.time >> 16 < SINCE_NOTHING;
   }
-  // The epoch since which the slot's leader has led it without a gap.
+  // The epoch since which the slot's leader has led it without interruption.
   uint32_t leaderEpochOf(uint16_t slot) const { return view_.slots[slot].leaderEpoch; }
   bool leads(uint16_t slot) const { return view_.slots[slot].state == static_cast<uint8_t>(SlotState::PRIMARY); }
   // A replica is in a newer epoch, in which another node may lead.

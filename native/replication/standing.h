@@ -1,9 +1,10 @@
 // A node enters the cluster only empty. While it was no member it cannot know what was deleted, so any item that it
 // still has may be stale. The installer keeps this invariant with the functions here.
 //
-// A node's *standing* follows from the rows. It leaves when an epoch names it in no row, and then drops its items in
-// the background (src/cluster/worker/drops.ts). It enters when an epoch names it again, and the installer first removes
-// whatever is left. A member that finds itself a mere receiver has slept through its removal, and does both at once.
+// A node's *standing* follows from the replica sets. It leaves when an epoch names it in no replica set, and then drops
+// its items in the background (src/cluster/worker/drops.ts). It enters when an epoch names it again, and the installer
+// first removes whatever is left. A member that finds itself a mere receiver has slept through its removal, and does
+// both at once.
 //
 // The exception is a cluster with one copy (rf 1). There a node keeps its complete copies, if it gets those slots back
 // as a receiver. The leader's floor, ghosts, tombstones and clear marks then remove what was deleted meanwhile, since a
@@ -16,19 +17,20 @@
 
 namespace henge {
 
-// MEMBER: in some row by the present list of members, also if away.
+// MEMBER: in some replica set by the present list of members, also if away.
 enum class Standing { OUTSIDE, RECEIVER, MEMBER };
 
 Standing standingIn(const Installation& installation, uint16_t node);
 Standing installedStanding(const View& view);
-// Whether the installed rows still count on this node. They do not once it has handed everything over in a drain.
+// Whether the installed replica sets still count on this node. They do not once it has handed everything over in a
+// drain.
 bool isCountedOn(const View& view);
 // Whether the installed replication factor is 1, and is not changing.
 bool hasOneCopy(const View& view);
 // Whether a joining node has kept this copy from before it was given up, and is not in sync yet.
 bool isKeptCopy(const View& view, uint16_t slot);
 
-// Sets of slots (slot_bits.h) of a node that is in no row.
+// Sets of slots (slot_bits.h) of a node that is in no replica set.
 class LeftOvers {
  public:
   LeftOvers(View& view, Locker& locker) : view_(view), locker_(locker) {}

@@ -1,5 +1,5 @@
-// Whether a peer needs catch-up at all. A steward asks this for every peer in every tick, and mostly it needs none.
-// CatchUp::peerBits() would tell too, but reads the notes of all slots and copies three sets.
+// Whether a peer needs catch-up at all. A maintenance worker asks this for every peer in every tick, and mostly it
+// needs none. CatchUp::peerBits() would tell too, but reads the notes of all slots and copies three sets.
 #pragma once
 
 #include <algorithm>

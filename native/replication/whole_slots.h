@@ -34,7 +34,7 @@ class WholeSlots {
   // One step of removing all items of slots of which this node has no copy. Leaves no tombstones, since other nodes
   // keep the items. `cursor` is 0 to begin. Returns the next cursor, 0 at the end.
   uint64_t drop(std::string_view slots, uint64_t cursor);
-  // The slots that a node in no row has yet to drop (standing.h).
+  // The slots that a node in no replica set has yet to drop (standing.h).
   std::string leftOvers();
   // As drop(), for the hidden items of slots that this node leads (store/coverage.h).
   uint64_t dropHidden(std::string_view slots, uint64_t cursor);

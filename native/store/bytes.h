@@ -14,7 +14,7 @@ static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the wire is little-end
 
 constexpr size_t LENGTH_BYTES = 4;  // a frame begins with the length of the rest
 constexpr size_t OPCODE_AT = 4;     // offsets in a request: its opcode,
-constexpr size_t FLAGS_AT = 5;      // its flags (the hints of an answer),
+constexpr size_t FLAGS_AT = 5;      // its flags (the hints of a response),
 constexpr size_t ID_AT = 8;         // and its id
 
 template <typename T>

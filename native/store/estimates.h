@@ -1,5 +1,5 @@
 // How much room a store has, for callers that ask with every write. A store of up to REGIONS_PER_LOOKUP regions reads
-// them all, and its answers are exact. A larger one reads no more than that, so its answers are estimates.
+// them all, and its results are exact. A larger one reads no more than that, so its results are estimates.
 #pragma once
 
 #include "pool.h"

@@ -37,8 +37,8 @@ class Events {
   void note(uint8_t kind, std::string_view key);
   // Notes a change whose keys cannot be named: all readers are told that they lost events.
   void lose();
-  // Workers to be woken, a bit for each place: they have watchers, and have not been woken for events since they last
-  // read. If nobody wakes them, they find the events at their next read.
+  // Workers to be woken, a bit for each worker index: they have watchers, and have not been woken for events since they
+  // last read. If nobody wakes them, they find the events at their next read.
   uint32_t takeSleepers();
 
   // Begins or ends this worker's reading of events.
@@ -53,7 +53,7 @@ class Events {
   bool read(std::string* events);
 
  private:
-  static constexpr uint32_t WORKERS = WORKER_INDEXES_MAX - 1;  // place 0 is the primary process
+  static constexpr uint32_t WORKERS = WORKER_INDEXES_MAX - 1;  // worker index 0 is the primary process
   static constexpr uint32_t ALL_WORKERS = (1u << WORKERS) - 1;
   static_assert(2 * WORKERS <= 32, "each worker has two bits");
 

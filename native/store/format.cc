@@ -166,7 +166,7 @@ bool sameShape(const MemoryOptions& options, const Constants& constants) {
   if (!makeConstants(options, &wanted, &ignored)) return false;
   // An arena keeps the rings that it was made with, which are fewer in layout 17.
   wanted.ringCount = constants.ringCount;
-  // It keeps its rows too, if they are long enough. Older releases made them for one replication factor.
+  // It keeps its replica sets too, if they are long enough. Older releases made them for one replication factor.
   const uint32_t replicasMin = REPLICAS_PER_COPY * std::min(options.copies, options.copiesMin);
   if (constants.replicasPerSet >= replicasMin && constants.replicasPerSet <= REPLICAS_MAX)
     wanted.replicasPerSet = constants.replicasPerSet;

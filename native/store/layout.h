@@ -1,8 +1,8 @@
 // What stands where in a store's memory. Everything here is shared by processes that may die at any instruction, so:
 // offsets instead of pointers, fixed sizes, and a comment that says who writes a field under which lock.
 //
-//   | header | places | counters | learner | slots | segments | eviction ghosts | version ghosts | rows | peers |
-//   | rings | event rings | region states | dead bytes | region metas | regions ... |
+//   | header | workers | counters | learner | slots | segments | eviction ghosts | version ghosts | replica sets |
+//   | peers | rings | event rings | region states | dead bytes | region metas | regions ... |
 //
 // What not every store needs is cut from a region when it is first used (Pool::newPage): the index's pages and
 // directories, the bits of peers, and the content of rings.
@@ -47,8 +47,8 @@ constexpr uint32_t DIRECTORY_PAGES = 128;
 
 // Everything but `lock` is read and written under the lock.
 struct alignas(CACHE_LINE) Segment {
-  std::atomic<uint32_t> lock;  // 0, or the holder's word (place and incarnation)
-  uint32_t entries;            // places taken in the index
+  std::atomic<uint32_t> lock;  // 0, or the holder's word (worker index and incarnation)
+  uint32_t entries;            // positions taken in the index
   uint64_t clock;              // hybrid time of the last version stamped here
   uint32_t buckets;            // size of the index, and
   uint32_t bucketsOld;         // while it grows or shrinks, the smaller size (else 0);
@@ -73,7 +73,7 @@ struct alignas(8) Slot {
   uint8_t flags;
   uint16_t floorNode;
   uint32_t floorEpoch;
-  uint32_t leaderEpoch;  // since when its leader leads without a gap, as far as this node knows
+  uint32_t leaderEpoch;  // since when its leader leads without interruption, as far as this node knows
   uint64_t floorTime;
 
   Version floor() const { return {floorEpoch, floorTime, floorNode}; }
@@ -92,19 +92,20 @@ constexpr uint8_t THIS_NODE = 0xfe;
 constexpr uint8_t NO_PEER = 0xff;
 
 struct Replica {
-  uint8_t peer = NO_PEER;  // place in the table of peers, THIS_NODE, or NO_PEER: there was no room for this node
+  uint8_t peer = NO_PEER;  // position in the table of peers, THIS_NODE, or NO_PEER: there was no room for this node
   uint8_t role = 0;
 };
 
-// Who holds a slot, its leader first: when a slot is handed over in the middle of an epoch, its row is put in another
-// order. Under the segment's lock. In memory it has as many entries as the cluster's number of copies asks for.
+// The nodes that hold a slot, its leader first: when a slot is handed over in the middle of an epoch, its replica set
+// is put in another order. Under the segment's lock. In memory it has as many replicas as the cluster's number of
+// copies asks for.
 struct ReplicaSet {
-  uint64_t leaderBefore : 16;  // who led before the first entry, 0: not known
+  uint64_t leaderBefore : 16;  // who led before the first replica, 0: not known
   uint64_t heldUntilMs : 44;   // whatever that node wrote before this is here
   uint64_t length : 4;
   Replica replicas[REPLICAS_MAX];
 
-  // The place of a peer or of THIS_NODE in the row, 0 being the leader's; -1: it is not in the row.
+  // The rank of a peer or of THIS_NODE in the replica set, 0 being the leader's; -1: it is not in the replica set.
   int rankOf(uint32_t peer) const {
     for (uint32_t i = 0; i < length && i < REPLICAS_MAX && peer != NO_PEER; i++) {
       if (replicas[i].peer == peer) return static_cast<int>(i);
@@ -132,7 +133,7 @@ struct alignas(CACHE_LINE) Peer {
   std::atomic<uint64_t> incarnation;     // of its memory, when it was last met; 0: it was not
   std::atomic<int64_t> clockAheadMs;     // its store's clock minus this one's, as measured last
   std::atomic<uint32_t> provenEpoch;     // whatever it wrote in earlier epochs than this is here
-  std::atomic<uint32_t> slots;           // its PeerSlots, one for each segment; 0: the place was never used
+  std::atomic<uint32_t> slots;           // its PeerSlots, one for each segment; 0: the entry was never used
 };
 static_assert(sizeof(Peer) == 64, "a line each");
 
@@ -149,7 +150,7 @@ static_assert(sizeof(PeerSlots) == 10, "");
 // Frames on their way from one worker to one peer. Written by that worker alone.
 struct alignas(CACHE_LINE) Ring {
   std::atomic<uint32_t> owner;  // the worker's lock word, 0: free
-  std::atomic<uint32_t> peer;   // place in the table of peers
+  std::atomic<uint32_t> peer;   // position in the table of peers
   std::atomic<uint32_t> head;   // how many were taken out, and
   std::atomic<uint32_t> tail;   // put in, ever
   uint32_t frames;              // offset of the frames, oldest first, each version's ms << 16 | slot; 0: never used
@@ -158,7 +159,7 @@ static_assert(sizeof(Ring) == 64, "a line each");
 
 // ---- events ---------------------------------------------------------------------------------------------------------
 
-// A worker's events, which events.h draws. Both words only grow. Written by the place's holder alone.
+// A worker's events, which events.h draws. Both words only grow. Written by the worker index's holder alone.
 struct alignas(CACHE_LINE) EventRing {
   std::atomic<uint64_t> begun;
   std::atomic<uint64_t> ended;
@@ -230,7 +231,7 @@ constexpr uint32_t PAYLOAD_BYTES_MAX = (1u << 18) - 1;
 
 enum class RegionKind : uint32_t { FREE = 0, OPEN = 1, SEALED = 2, EVICTING = 3, INDEX = 4 };
 
-// The truth about a region is one word: kind 3 bits, log 1 (NEW or KEPT), owner's place 8, sequence 52.
+// The truth about a region is one word: kind 3 bits, log 1 (NEW or KEPT), owner's worker index 8, sequence 52.
 struct RegionState {
   static uint64_t make(RegionKind kind, uint32_t log, uint32_t owner, uint64_t sequence) {
     return static_cast<uint64_t>(kind) | static_cast<uint64_t>(log) << 3 | static_cast<uint64_t>(owner) << 4 |
@@ -258,11 +259,11 @@ struct RegionMeta {
 };
 static_assert(sizeof(RegionMeta) == 72, "");
 
-// ---- places --------------------------------------------------------------------------------------------------------
+// ---- workers -------------------------------------------------------------------------------------------------------
 
 enum class WorkerState : uint32_t { FREE = 0, LIVE = 1, DEAD = 2 };
 
-// Who may hold locks. Locks name the place and its incarnation, so a word never means two processes.
+// A process that may hold locks. Locks name the worker index and its incarnation, so a word never means two processes.
 struct alignas(CACHE_LINE) WorkerInfo {
   std::atomic<uint32_t> state;
   std::atomic<uint32_t> incarnation;
@@ -271,7 +272,7 @@ struct alignas(CACHE_LINE) WorkerInfo {
   std::atomic<uint64_t> heartbeatMs;   // monotonic
   std::atomic<uint32_t> intentTarget;  // an overwrite in place under way: the record, and
   std::atomic<uint32_t> intentStaged;  // its whole new content
-  std::atomic<uint64_t> stampMs;       // no version of its current chunk is older
+  std::atomic<uint64_t> stampMs;       // no version of its current time slice is older
   std::atomic<uint32_t> connections;   // that it serves; NOT_SERVING: it takes none
 };
 constexpr uint32_t NOT_SERVING = UINT32_MAX;
@@ -296,8 +297,8 @@ struct Durations {
   }
 };
 
-// Written by the place's holder alone, read by anybody; never reset, so a death takes nothing away. All add up but the
-// last.
+// Written by the worker index's holder alone, read by anybody; never reset, so a death takes nothing away. All add up
+// but the last.
 struct alignas(CACHE_LINE) Counters {
   uint64_t hits, misses, sets, deletes, increments, appends, touches;
   uint64_t evictions, expirations, busy, moved, outOfMemory;
@@ -376,7 +377,7 @@ struct Shape {
   uint32_t replicasPerSet = 0;
   uint32_t ringCount = 0;         // and how many frames each holds
   uint32_t ringEntries = 0;
-  uint32_t eventRingBytes = 0;    // one ring for each place
+  uint32_t eventRingBytes = 0;    // one ring for each worker index
   uint32_t valueBytesMax = 0;
   uint16_t nodeNumber = 0;
   bool manualClock = false;
@@ -432,7 +433,7 @@ struct alignas(4096) Header {
   // Raised after each change of a slot's state or flags, so that readers need not look at all slots again and again.
   alignas(CACHE_LINE) std::atomic<uint64_t> slotChanges;
   uint64_t unused[256];  // older releases write here
-  // Counters of rare events, for all places. The first two are part of Counters::evictions.
+  // Counters of rare events, for all workers. The first two are part of Counters::evictions.
   alignas(CACHE_LINE) std::atomic<uint64_t> evictionsForIndex;  // the index was full, and had no memory to grow
   std::atomic<uint64_t> evictionsOnArrival;                     // another node streamed an item that found no room
   std::atomic<uint64_t> indexRebuilds;

@@ -29,7 +29,7 @@ constexpr uint64_t FIRST_PERIOD_EVENTS = 256;
 constexpr uint64_t PERIOD_EVENTS = 1024;
 // And after half a turnover in any case. Unread large items cause no events, since their ghosts are never displaced.
 constexpr uint32_t PERIOD_TICKS_MAX = Learner::TICKS_PER_TURNOVER / 2;
-// One call's time is bounded so that the multiplication below cannot overflow: no chunk inserts more.
+// One call's time is bounded so that the multiplication below cannot overflow: no time slice inserts more.
 constexpr uint64_t ADVANCE_BYTES_MAX = 1ull << 25;
 constexpr uint32_t INTERVAL_UNKNOWN = 3;
 
@@ -39,8 +39,8 @@ constexpr float DECAY = 0.98f;
 // A class without events of its own gets so many of the general distribution, and one with 256 of its own none. If it
 // still got some, they would say of ages that the class never reached that its items are worthless.
 constexpr float PSEUDO_EVENTS = 64;
-// An item that was used twice speaks for itself: this share of its class's pseudo-events are further uses, after a gap
-// like its last one. Otherwise the only hot item of a store would be judged by all the unread ones around it.
+// An item that was used twice speaks for itself: this share of its class's pseudo-events are further uses, after an
+// interval like its last one. Otherwise the only hot item of a store would be judged by all the unread ones around it.
 constexpr float HABIT_SHARE = 0.5f;
 constexpr uint32_t HABIT_COUNT_MIN = 2;
 // Fewer than this many events at or beyond an age say nothing; the value then fades with age.
@@ -120,7 +120,7 @@ float collect(uint32_t sum, std::atomic<uint32_t>& taken, std::atomic<float>& pa
   return total;
 }
 
-// Half of the uses come within the class's longest gap, and each later age has half of the rest.
+// Half of the uses come within the class's longest interval, and each later age has half of the rest.
 void addHabit(uint32_t interval, float uses, float* hits) {
   for (uint32_t age = bucketOf((4u << 2 * interval) - 1); age < Learner::AGES; ++age) hits[age] += uses /= 2;
 }

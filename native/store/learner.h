@@ -2,12 +2,12 @@
 // segments.
 //
 // The idea. Every item carries 16 bits of *heat*: when it was last used, about how often, how close together. Items
-// alike in count and gap form a class. For each class and each age the learner counts how many items were used again
-// and how many were given up, and turns that into the best hit density on offer: hits per tick of staying, over the
-// best horizon. Scans, loops, stable popularity and moving fashions each yield their own table, so there is no policy
-// to choose. Ghosts (ghosts.h) keep the heat of dropped items, so that a use after the eviction is seen too: without
-// them a learner believes its own mistakes. Relatives: LHD (Beckmann and others, NSDI 2018), Segcache (Yang and others,
-// NSDI 2021), S3-FIFO (Yang and others, SOSP 2023).
+// alike in count and interval form a class. For each class and each age the learner counts how many items were used
+// again and how many were given up, and turns that into the best hit density on offer: hits per tick of staying, over
+// the best horizon. Scans, loops, stable popularity and moving fashions each yield their own table, so there is no
+// policy to choose. Ghosts (ghosts.h) keep the heat of dropped items, so that a use after the eviction is seen too:
+// without them a learner believes its own mistakes. Relatives: LHD (Beckmann and others, NSDI 2018), Segcache (Yang and
+// others, NSDI 2021), S3-FIFO (Yang and others, SOSP 2023).
 //
 // How a store uses it. Each function says when to call it; this is how they work together.
 //   insert    An item whose ghost is found counts as used, any other one as fresh. An item that is overwritten becomes
@@ -20,10 +20,10 @@
 //   relearn   Off every lock; some 10 µs.
 //
 // Many processes share one Learner and any of them may be killed at any instruction: every field is a relaxed atomic
-// whose every value is harmless, indices are masked, and nothing is locked. Hits are counted per place (a worker's
-// seat; one writer each, so a plain load and store: 3.4 ns a hit, 22 ns when two workers shared the counts) and summed
-// when values are learned. That makes the table 60 KiB. Every hit reads the first cache line, for the clock. So callers
-// collect bytes, scores and losses privately, and hand them over in batches.
+// whose every value is harmless, indices are masked, and nothing is locked. Hits are counted per worker index (a
+// worker's seat; one writer each, so a plain load and store: 3.4 ns a hit, 22 ns when two workers shared the counts)
+// and summed when values are learned. That makes the table 60 KiB. Every hit reads the first cache line, for the clock.
+// So callers collect bytes, scores and losses privately, and hand them over in batches.
 #pragma once
 
 #include <atomic>
@@ -33,14 +33,14 @@
 
 namespace henge {
 
-// last use in ticks: 11 bits | count: 3 bits | gap between the last two uses: 2 bits
+// last use in ticks: 11 bits | count: 3 bits | interval between the last two uses: 2 bits
 using Heat = uint16_t;
 
 struct Learner {
   static constexpr uint32_t WORKER_INDEXES_MAX = 17;  // 16 workers and the primary process
-  static constexpr uint32_t TICKS_PER_TURNOVER = 64; // finer ticks gain nothing; coarser ones blur short gaps
+  static constexpr uint32_t TICKS_PER_TURNOVER = 64; // finer ticks gain nothing; coarser ones blur short intervals
   static constexpr uint32_t CLOCK_RANGE = 2048;      // 32 turnovers: ages neither saturate nor wrap early
-  static constexpr uint32_t CLASSES = 32;            // 8 counts x 4 gaps
+  static constexpr uint32_t CLASSES = 32;            // 8 counts x 4 intervals
   static constexpr uint32_t NEWS_TICKS = 8;          // an eighth of a turnover; shorter periods gained nothing
   static constexpr uint32_t AGES = 19;               // half-octave buckets of ages: 0-3, 4-5, 6-7, 8-11, ... 1536-2047
   static constexpr uint32_t SCORES_SEEN = 512;       // what the threshold is taken from
@@ -110,7 +110,7 @@ struct Learner {
   // costs the others nothing but this round.
   void relearn(const Waiting* waiting, size_t count, uint64_t items);
 
-  // One place's counts: its worker alone writes them, and they only grow (modulo 2^32).
+  // One worker's counts: its worker alone writes them, and they only grow (modulo 2^32).
   struct Tally {
     std::atomic<uint64_t> events;
     std::atomic<uint32_t> hits[CLASSES][AGES];
@@ -125,10 +125,10 @@ struct Learner {
   std::atomic<float> value[2][CLASSES][AGES];
   std::atomic<float> hitsPast[CLASSES][AGES];     // decayed sums of earlier rounds
   std::atomic<float> lostPast[CLASSES][AGES];
-  std::atomic<uint32_t> hitsTaken[CLASSES][AGES]; // what of the places' sums is in hitsPast already
+  std::atomic<uint32_t> hitsTaken[CLASSES][AGES]; // what of the workers' sums is in hitsPast already
   std::atomic<uint32_t> lostTaken[CLASSES][AGES];
   std::atomic<uint64_t> lostEvents;
-  std::atomic<uint32_t> losses[CLASSES][AGES];    // shared by all places, which add to it once per victim
+  std::atomic<uint32_t> losses[CLASSES][AGES];    // shared by all workers, which add to it once per victim
   alignas(64) Tally tallies[WORKER_INDEXES_MAX];
 };
 

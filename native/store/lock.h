@@ -11,10 +11,10 @@
 namespace henge {
 
 constexpr uint32_t SPINS_MAX = 2000;      // about 50 us: longer than any living holder needs unless it was descheduled
-constexpr uint64_t WAIT_MS_MAX = 5;       // then the request is answered with BUSY, so that it does not hold up others
+constexpr uint64_t WAIT_MS_MAX = 5;       // then the request fails with BUSY, so that it does not hold up others
 constexpr uint64_t SLEEP_NS = 50'000;
 
-// Place number and incarnation in one word, never 0.
+// Worker index and incarnation in one word, never 0.
 inline uint32_t lockWord(uint32_t workerIndex, uint32_t incarnation) { return (workerIndex + 1) | incarnation << 8; }
 inline uint32_t workerIndexOfWord(uint32_t word) { return (word & 0xff) - 1; }
 
@@ -48,7 +48,7 @@ class Locker {
 };
 
 // Holds a segment's lock for the length of a block. May fail, if a living holder keeps the lock for too long. The
-// request is then answered with BUSY.
+// request then fails with BUSY.
 class Guard {
  public:
   Guard(Locker& locker, Segment* segment) : locker_(locker), segment_(segment), holds_(locker.acquire(segment)) {}
@@ -86,9 +86,10 @@ class WordLock {
   std::atomic<uint32_t>* lock_;
 };
 
-// Whether no living process has the place: it is free or marked as dead, or its pid belongs to a younger process.
+// Whether no living process has the worker index: it is free or marked as dead, or its pid belongs to a younger
+// process.
 bool workerIsDead(const WorkerInfo& worker);
-// Whether the holder of this lock word is dead. Its place may have been taken by another process since.
+// Whether the holder of this lock word is dead. Its worker index may have been taken by another process since.
 bool isHolderDead(const View& view, uint32_t word);
 uint64_t processStartTime(int pid);
 

@@ -32,7 +32,7 @@ class Log {
     if (payload >= wanted) return wanted;
     return payload >= view_.pieceBytesMin() ? payload : 0;
   }
-  // Turns to a fresh region. False: none beyond the reserve.
+  // Rotates to a fresh region. False: none beyond the reserve.
   bool rotate(uint32_t reserve) {
     const uint32_t fresh = Pool(view_).claim(kind_, workerIndex_, reserve);
     if (fresh == NO_REGION) return false;
@@ -40,13 +40,13 @@ class Log {
     region_ = fresh;
     return true;
   }
-  // Turns to an empty region that this worker owns.
+  // Rotates to an empty region that this worker owns.
   void rotateTo(uint32_t region) {
     Pool(view_).reopen(region, kind_, workerIndex_);
     sealCurrent();
     region_ = region;
   }
-  // Gives up the open region, before the place that owns it is given back.
+  // Gives up the open region, before the worker index that owns it is given back.
   void close() {
     unhold();
     sealCurrent();

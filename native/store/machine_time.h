@@ -1,13 +1,13 @@
 // Converts between the store's clock and the machine's. Clients give and get absolute times by the machine's clock.
 //
 // The two agree, except after the machine's clock has jumped. The store's then runs a tenth slower or faster until they
-// meet (Memory::slewClock), so the gap at any future moment is known:
+// meet (Memory::slewClock), so the offset at any future moment is known:
 //
-//   gap |----.
-//       |     `--.
-//       |         `--.
-//       +----+--------+----> the machine's time
-//        last step    ten times the gap later
+//   offset |----.
+//          |     `--.
+//          |         `--.
+//          +----+--------+----> the machine's time
+//           last step    ten times the offset later
 #pragma once
 
 #include <algorithm>
@@ -45,7 +45,7 @@ class MachineTime {
   }
 
  private:
-  // A smaller gap is gone within a second. Ignoring it lets clients read back exactly the moment that they gave.
+  // A smaller offset is gone within a second. Ignoring it lets clients read back exactly the moment that they gave.
   static constexpr int64_t NOISE_MS = 100;
   // A thread is hardly ever preempted in several readings in a row.
   static constexpr int READINGS_MAX = 3;

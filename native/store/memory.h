@@ -46,11 +46,11 @@ struct Usage {
   uint64_t free;    // free regions
   uint64_t index;
   uint64_t ghosts;  // what is remembered of evicted items: heat and versions
-  uint64_t copies;  // rows, peers and writes in flight
+  uint64_t copies;  // replica sets, peers and writes in flight
   uint64_t tables;  // the rest: slots, segments, counters, events
 };
 
-// Sums over all places since the memory was made.
+// Sums over all workers since the memory was made.
 struct Stats : Counters {
   uint64_t items, bytes, memoryUsed, memoryLimit, tombstones, workerDeaths;
   uint64_t evictionsForIndex, evictionsOnArrival, indexRebuilds;
@@ -62,7 +62,7 @@ struct Stats : Counters {
 // What can be seen of a worker from outside.
 struct Pulse {
   int pid;
-  uint64_t beat;   // grows with every chunk and tick
+  uint64_t beat;   // grows with every time slice and tick
   bool holdsLock;  // looked for only when it has been silent for a second: locks are held for microseconds
 };
 
@@ -83,17 +83,17 @@ class Memory {
   std::string path() const;
   uint32_t valueBytesMax() const { return view_.valueBytesMax; }
 
-  // A place of its own for a worker, or -1 when all are taken.
+  // Returns an unused worker index, or -1 when all are taken.
   int claimWorkerIndex();
   void releaseWorkerIndex(uint32_t workerIndex);
 
-  // Declares a process (or one place) dead: its locks are taken over and scrubbed, its regions sealed, its places
-  // freed. False: somebody alive is scrubbing after it; the next reap() comes back for it.
+  // Declares a process (or one worker index) dead: its locks are taken over and scrubbed, its regions sealed, its
+  // worker indexes freed. False: somebody alive is scrubbing after it; the next reap() comes back for it.
   int reap(int pid);
   bool reapWorker(uint32_t workerIndex);
   // The same for all workers.
   bool reapAll();
-  // Takes the place of the process that made the memory, which is dead, and the locks that it held.
+  // Takes the worker index of the process that made the memory, which is dead, and the locks that it held.
   void inherit();
 
   // No write from this moment of the steady clock on; 0: never.
@@ -106,7 +106,8 @@ class Memory {
   void limitRedisValues(uint64_t bytes) {
     view_.header->valueLimits.redis.store(static_cast<uint32_t>(std::min<uint64_t>(bytes, view_.valueBytesMax)));
   }
-  // Asked for every write, not once for each chunk: this process may have been suspended since the chunk began.
+  // Asked for every write, not once for each time slice: this process may have been suspended since the time slice
+  // began.
   bool isFenced() const;
   // The last reading of the store's clock, which shows how old the copy of a file is.
   uint64_t usedAtMs() const;
@@ -114,7 +115,7 @@ class Memory {
 
   // Reads region states and segment accounts without a lock: what changes meanwhile may be counted as its neighbour.
   Stats stats() const;
-  // One counter, of all places: for who looks often.
+  // One counter, of all workers: for callers that look often.
   uint64_t total(uint64_t Counters::* counter) const;
   std::vector<Pulse> pulses() const;
   // Manual clocks only: the machine's, and the monotonic one.

@@ -1,5 +1,6 @@
-// Who may hold locks: places are taken, left, and reaped after a death. A dead worker's place is not given to another
-// until every lock it held is scrubbed and its regions are sealed; what it staged is needed until then.
+// The processes that may hold locks: worker indexes are taken, left, and reaped after a death. A dead worker's index is
+// not given to another until every lock it held is scrubbed and its regions are sealed; what it staged is needed until
+// then.
 #include <sched.h>
 #include <unistd.h>
 
@@ -41,7 +42,7 @@ void Memory::releaseWorkerIndex(uint32_t workerIndex) {
   release(workerIndex, locker);
 }
 
-// Frees a place. Writes that its worker had in flight may not have arrived: they count as missed
+// Frees a worker index. Writes that its worker had in flight may not have arrived: they count as missed
 // (docs/internals/replication.md, rule 9).
 void Memory::release(uint32_t workerIndex, Locker& locker) {
   const uint32_t word = lockWord(workerIndex, view_.workers[workerIndex].incarnation.load());

@@ -27,7 +27,8 @@ inline void clearBits(uint16_t* bits, uint32_t cleared) {
   __atomic_store_n(bits, static_cast<uint16_t>(*bits & ~cleared), __ATOMIC_RELEASE);
 }
 
-// Calls visit(peer, entry) for the other nodes of a row, but not for those that the table of peers has no room for.
+// Calls visit(peer, replica) for the other nodes of a replica set, but not for those that the table of peers has no
+// room for.
 template <typename Visit>
 void eachPeer(const ReplicaSet& replicaSet, Visit visit) {
   for (uint32_t i = 0; i < replicaSet.length && i < REPLICAS_MAX; i++) {
@@ -39,16 +40,16 @@ class Peers {
  public:
   explicit Peers(View& view) : view_(view) {}
 
-  // The node's place in the table; NO_PEER if it has none.
+  // The node's position in the table; NO_PEER if it has none.
   uint32_t find(uint16_t node) const;
-  // The same, after adding the node if need be; NO_PEER: the table or the memory is full. The caller, whose place this
-  // is, holds the InstallLock.
+  // The same, after adding the node if need be; NO_PEER: the table or the memory is full. The caller, whose worker
+  // index this is, holds the InstallLock.
   uint32_t add(uint16_t node, uint32_t workerIndex);
 
   uint32_t bitOf(uint16_t slot) const { return 1u << (slot & (view_.geometry.slotsPerSegment - 1)); }
   PeerSlots& slotsOf(uint16_t slot, uint32_t peer) const { return *view_.peerSlotsOf(view_.segmentOf(slot), peer); }
   bool isLedHere(uint16_t slot) const { return isLed(static_cast<SlotState>(view_.slots[slot].state)); }
-  // The peer's rank in the slot's row, -1 if it is not in the row.
+  // The peer's rank in the slot's replica set, -1 if it is not in the replica set.
   int rankOf(uint16_t slot, uint32_t peer) const { return view_.replicaSet(slot).rankOf(peer); }
 
   // The caller of the next five holds the lock of the slot's segment.

@@ -11,7 +11,8 @@
 //
 // A successor beats its base, and loses against the next real write, which has a later time. At 0xffff it is saturated:
 // further writes keep the version, so it no longer tells them apart. A baseless version loses against every real one.
-// Clears and gaps must still know when it was written, which its node field says for the next 64,535 epochs.
+// Clears and uncovered epochs must still know when it was written, which its node field says for the next 64,535
+// epochs.
 //
 // A real version of a node from number 0x8000 on looks like a successor. That changes no order: it is only sent again
 // more often, and its time is not shown.
@@ -38,7 +39,8 @@ inline Version provisionalAfter(const Version& last, const Version& stamp) {
   return {last.epoch, last.time, static_cast<uint16_t>(std::clamp<int>(last.node + 1, SUCCESSOR_NODE_MIN, UINT16_MAX))};
 }
 
-// The version as clears and gaps see it. A baseless one counts from its own epoch, and a successor goes with its base.
+// The version as clears and uncovered epochs see it. A baseless one counts from its own epoch, and a successor goes
+// with its base.
 inline Version asWritten(const Version& version, uint32_t installedEpoch) {
   if (!isBaseless(version)) return version;
   const uint32_t latest = installedEpoch + EPOCHS_AHEAD_MAX;

@@ -1,8 +1,8 @@
-// The types of replication: a slot's state and flags on this node, the entries of its row, a write on its way to the
-// replicas, and what each replica lacks. No logic.
+// The types of replication: a slot's state and flags on this node, the members of its replica set, a write on its way
+// to the replicas, and what each replica lacks. No logic.
 //
-// slot_state.h has the table of state changes. installer.cc, peers.cc and rings.cc keep rows and peers in shared
-// memory. A set of slots is a string of bits (slot_bits.h).
+// slot_state.h has the table of state changes. installer.cc, peers.cc and rings.cc keep replica sets and peers in
+// shared memory. A set of slots is a string of bits (slot_bits.h).
 #pragma once
 
 #include <string>
@@ -12,7 +12,7 @@
 namespace henge {
 
 constexpr uint32_t RF_MAX = 5;
-constexpr uint32_t REPLICAS_PER_COPY = 3;  // of a slot's row: the copy, its stand-in and a receiver
+constexpr uint32_t REPLICAS_PER_COPY = 3;  // of a slot's replica set: the copy, its stand-in and a receiver
 constexpr uint32_t REPLICAS_MAX = REPLICAS_PER_COPY * RF_MAX;
 constexpr uint32_t PEERS_MAX = 128;  // other nodes in the table of peers
 constexpr uint32_t LINKS_MAX = 127;  // links of a worker: one to every other node
@@ -30,15 +30,15 @@ inline bool isLed(SlotState state) { return state == SlotState::PRIMARY || state
 inline bool isCopy(SlotState state) { return state == SlotState::REPLICA || state == SlotState::JOINING; }
 
 namespace SlotFlag {
-// Led here: acknowledged writes may be missing, since too few nodes answered the take-over.
+// Led here: acknowledged writes may be missing, since too few nodes responded to the failover.
 constexpr uint8_t POSSIBLE_LOSS = 1;
 // REPLICA: its leader is silent. JOINING, FAILING_OVER or NONE: this node was in sync, or led, under the former leader,
-// so its answer counts in a take-over (docs/internals/replication.md, rule 18).
+// so its response counts in a failover (docs/internals/replication.md, rule 18).
 constexpr uint8_t DETACHED = 2;
-// Led here: items from the take-over are not on a majority yet, so no quorum is served.
+// Led here: items from the failover are not on a majority yet, so no quorum is served.
 constexpr uint8_t MERGING = 4;
-// MERGING's bit in a replica. Another node has left the row, and the leader has not said since that this replica has
-// everything. Until it does, the replica does not count as in sync if the leader is lost
+// MERGING's bit in a replica. Another node has left the replica set, and the leader has not said since that this
+// replica has everything. Until it does, the replica does not count as in sync if the leader is lost
 // (docs/internals/replication.md, rule 12).
 constexpr uint8_t UNPROVEN = MERGING;
 // Led here: another node leads in a newer epoch, which is not installed here yet.
@@ -61,7 +61,7 @@ constexpr uint8_t INHERITED = SETTLED;
 
 enum class ReplicaRole : uint8_t { MEMBER = 0, STAND_IN = 1, RETURNING = 2, AWAY = 3, RECEIVER = 4 };
 
-// While the list of members changes, an entry of a row combines its role with some of these marks
+// While the list of members changes, a replica combines its role with some of these marks
 // (src/ring/replica-sets.ts).
 namespace ReplicaMark {
 constexpr uint8_t ROLE = 0x0f;
@@ -80,8 +80,8 @@ namespace WriteLevel {
 constexpr uint8_t ONE = 0, QUORUM = 1, ALL = 2;
 }
 
-// An epoch to be installed. `replicaSetOf` says which row each slot has. `replicaSets` and `roles` have REPLICAS_MAX
-// entries for each row, leader first; node 0: no entry.
+// An epoch to be installed. `replicaSetOf` says which replica set each slot has. `replicaSets` and `roles` have
+// REPLICAS_MAX elements for each replica set, leader first; node 0: no replica.
 struct Installation {
   uint32_t epoch = 0;
   uint32_t rf = 1;
@@ -90,7 +90,7 @@ struct Installation {
   const uint16_t* replicaSets = nullptr;
   const uint8_t* roles = nullptr;
   size_t replicaSetCount = 0;
-  bool isFounding = false;  // the cluster is new, so a new memory may lead without a take-over
+  bool isFounding = false;  // the cluster is new, so a new memory may lead without a failover
 };
 
 // The last write of a worker, as it is sent to replicas. Views are valid until the worker's next operation.

@@ -2,8 +2,8 @@
 // (docs/internals/replication.md, rule 9).
 //
 // Each link, of one worker to one peer, has a ring. An entry is added under the lock of the slot's segment, before the
-// write is published, and removed when the peer has acknowledged it. A peer answers a link's frames in order, so the
-// oldest entry is always the next to go. When the link or the worker is gone, every entry becomes a missed bit, and
+// write is published, and removed when the peer has acknowledged it. A peer responds to a link's frames in order, so
+// the oldest entry is always the next to go. When the link or the worker is gone, every entry becomes a missed bit, and
 // then the ring is free again.
 #pragma once
 

@@ -10,7 +10,7 @@
 
 namespace henge {
 
-// The caller, whose place this is, holds the segment's lock.
+// The caller, whose worker index this is, holds the segment's lock.
 void scrub(View& view, uint32_t segment, uint32_t workerIndex);
 
 // Copies the staged record over the one at `target`, with the version as the target's region stores it. Safe to repeat.

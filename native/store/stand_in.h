@@ -15,7 +15,7 @@ class StandIn {
  public:
   explicit StandIn(View& view) : view_(view) {}
 
-  // Once for each victim. Reads the rows once in an epoch.
+  // Once for each victim. Reads the replica sets once in an epoch.
   void review();
   // Hot path: one comparison on a node that stands in for nobody.
   bool keeps(const Record& record) const { return isOnDuty_ && mayBeAskedFor(record); }

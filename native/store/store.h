@@ -1,4 +1,4 @@
-// One worker's access to the records of a memory. Each worker has a place, a writer and a ring of events of its own,
+// One worker's access to the records of a memory. Each worker has an index, a writer and a ring of events of its own,
 // and shares only the segment locks with the others. Workers run in one process each, or all in one (tests, the
 // simulator).
 //
@@ -23,12 +23,12 @@ constexpr uint32_t ITEM_OVERHEAD_BYTES = 28;
 
 class Store {
  public:
-  // Takes over a place of the memory (Memory::claimWorkerIndex).
+  // Takes over a worker index of the memory (Memory::claimWorkerIndex).
   Store(Memory& memory, uint32_t workerIndex);
   ~Store();
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
-  // The destructor then leaves the place as a killed process would, and reaps it. For the simulator.
+  // The destructor then leaves the worker index as a killed process would, and reaps it. For the simulator.
   void abandon() { isAbandoned_ = true; }
 
   Memory& memory() { return memory_; }
@@ -44,7 +44,7 @@ class Store {
   // The uses that replicas have yet to hear of. The caller sends and clears them.
   std::vector<Use>& uses() { return uses_; }
 
-  // Reads the clock. Called once for each chunk of requests.
+  // Reads the clock. Called once for each time slice of requests.
   void beginTimeSlice();
   void readClock() { nowMs_ = nowMs(view_); }
   // The store's clock when it was last read.

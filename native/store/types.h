@@ -1,4 +1,4 @@
-// The types of the store's interface: versions, operations, answers, items. No logic.
+// The types of the store's interface: versions, operations, results, items. No logic.
 #pragma once
 
 #include <cstddef>
@@ -49,7 +49,7 @@ struct Operation {
   bool isProbe = false;
   bool isInvalidation = false;
   bool isShortcut = false;  // of a Redis command, which runs again as a transaction if the key's value refuses this
-  // What the answer says of the item that was met (commands/wrappers.h). With WRAPPER, an item with tags or chunks
+  // What the result says of the item that was met (commands/wrappers.h). With WRAPPER, an item with tags or chunks
   // refuses a SET with IF_VERSION.
   Detail detail = Detail::NONE;
   Version ifVersion;
@@ -77,7 +77,7 @@ inline bool isConditional(const Operation& write) {
 // Whether a request changes items.
 constexpr bool isWrite(protocol::Opcode opcode) { return traitsOf(opcode).change != protocol::Change::NONE; }
 
-// A read whose answer the client compares with those of other copies.
+// A read whose response the client compares with those of other copies.
 inline bool isCompared(const Operation& operation) {
   namespace Flag = protocol::RequestFlag;
   constexpr uint8_t WANTED = Flag::LEVEL_MASK | Flag::WANT_META | Flag::COMPARED;  // level 3, `degraded`
@@ -107,7 +107,7 @@ struct OperationResult {
   uint8_t hints = 0;
   uint8_t encoding = 0;
   bool wouldChange = false;  // a probe has stopped
-  bool isUncached = false;   // the write is answered, and was not stored (commands/admission.h)
+  bool isUncached = false;   // the write gets a response, and was not stored (commands/admission.h)
   uint32_t valueBytes = 0;
   // OK: the item's version. VERSION_MISMATCH, EXISTS: the present item's. NOT_FOUND: the key's last known one, or zero.
   Version version;

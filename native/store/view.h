@@ -56,7 +56,8 @@ struct View : Shape {
   // Lays the parts out over `memory`; returns the bytes before the first region. With base null it only measures.
   static uint64_t lay(char* memory, const Constants& constants, View* view);
 
-  // Good for as many entries as the row has. Copies are made by replicaSetCopy(), since the next row follows at once.
+  // Good for as many replicas as the set has. Copies are made by replicaSetCopy(), since the next replica set follows
+  // at once.
   ReplicaSet& replicaSet(uint32_t slot) const {
     return *reinterpret_cast<ReplicaSet*>(replicaSets + ReplicaSet::bytesFor(replicasPerSet) * slot);
   }

@@ -30,7 +30,7 @@ TEST("a restart keeps everything, after a clean end and after an unclean one") {
       world.worker.reset();
       world.memory->close(true);
     } else {
-      // Simulates a kill: the worker keeps its place and a lock.
+      // Simulates a kill: the worker keeps its index and a lock.
       world.worker->view().segments[5].lock.store(lockWord(1, 77));
       static auto* const abandoned = new std::vector<Worker*>;
       abandoned->push_back(world.worker.release());

@@ -124,7 +124,7 @@ TEST("only the leader seals a slot, and only a sealed slot is given or settled")
   CHECK(abortsWith("rule 32:", [](Pair& nodes) { addFlags(nodes.leader, SlotFlag::SETTLED); }));
 }
 
-TEST("a replica becomes the leader only with a new row that names it first") {
+TEST("a replica becomes the leader only with a new replica set that names it first") {
   const auto promote = [](bool beginsReplicaSet) {
     return [beginsReplicaSet](Pair& nodes) {
       const Hold hold = lockFirstSlot(nodes.replica);

@@ -1,4 +1,4 @@
-// What one client can cost the others: the work of a turn and the memory of a connection, for every command at its
+// The cost of one client to the others: the work of a quantum and the memory of a connection, for every command at its
 // largest allowed input. The engines' own counts are compared with what the allocator sees.
 #include <set>
 
@@ -104,9 +104,9 @@ class Samples {
   Texts set_{"ZADD", wordOf("Z")};
 };
 
-// A turn may go beyond its budget by one piece that cannot pause: a pass over the command, or its commit.
+// A quantum may go beyond its budget by one piece that cannot pause: a pass over the command, or its commit.
 uint64_t workNsMax(size_t bytes, size_t words) { return 3 * Budget::QUANTUM_NS + bytes + 25 * words; }
-// A turn allocates a few times for each of some thousand keys.
+// A quantum allocates a few times for each of some thousand keys.
 constexpr size_t ROUND_ALLOCATIONS_MAX = 100'000;
 // Buffers of the mesh and of the engines, which no client can make grow.
 constexpr size_t UNCOUNTED_BYTES_MAX = 12 * MIB;
@@ -135,7 +135,7 @@ TEST("every command of the table has a sample of its largest input") {
   }
 }
 
-TEST("at its largest input, every command keeps to the budget of each turn, and all its memory is counted") {
+TEST("at its largest input, every command keeps to the budget of each quantum, and all its memory is counted") {
   Measured mesh;
   if (lua::loadLibrary()) mesh.enableScripts();
   Samples samples(mesh);
@@ -167,7 +167,7 @@ TEST("a round runs few of the endless scripts that many clients send at once") {
   CHECK(mesh.total(&Counters::requests) == crowd.size());
 }
 
-TEST("the largest transactions take many short turns, at the leader and through another node") {
+TEST("the largest transactions take many short quanta, at the leader and through another node") {
   struct Case {
     size_t count;
     std::function<Texts(size_t)> make;
@@ -198,7 +198,7 @@ TEST("the largest transactions take many short turns, at the leader and through 
   }
 }
 
-TEST("pipelines of the largest requests of Henge's protocol keep to the budget of each turn") {
+TEST("pipelines of the largest requests of Henge's protocol keep to the budget of each quantum") {
   Measured mesh;
   const std::string key = mesh.tag + std::string(protocol::Limit::KEY_BYTES_MAX - mesh.tag.size(), 'k');
   const std::string value(VALUE_BYTES_MAX, 'v');
@@ -223,7 +223,7 @@ TEST("pipelines of the largest requests of Henge's protocol keep to the budget o
   }
 }
 
-TEST("events reach many watchers in several turns, and those that do not read lose them and stay") {
+TEST("events reach many watchers in several quanta, and those that do not read lose them and stay") {
   constexpr size_t WATCHERS = 2'000;
   Measured mesh;
   Host& host = mesh.host(1);

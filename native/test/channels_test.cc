@@ -105,7 +105,7 @@ TEST("a message goes only to workers with subscribers, until the last one has le
   CHECK(mesh.worker(1, 0).engine.session().channels().topics().of(TopicKind::PREFIX).empty());
 }
 
-TEST("a publisher is answered only when its message has arrived, and a subscriber only when every node knows it") {
+TEST("a publisher gets a response only when its message has arrived, and a subscriber when every node knows it") {
   FeedMesh mesh(3, 2);
   Client publisher(mesh, mesh.worker(1, 1)), subscriber(mesh, mesh.worker(2, 1));
   publisher.publish("news", "");
@@ -206,7 +206,7 @@ TEST("a subscriber gets a gap for a message that was lost between another node's
   CHECK_TEXT(subscriber.heard(), "news=a");
 }
 
-TEST("a message that a dead sibling had passed on is answered only when it cannot arrive any more") {
+TEST("a message that a dead sibling had passed on is acknowledged only when it cannot arrive any more") {
   FeedMesh mesh(3, 2);
   Client publisher(mesh, mesh.worker(1, 1)), subscriber(mesh, mesh.worker(2, 0));
   subscriber.listen("news");
@@ -261,7 +261,7 @@ TEST("a subscription that was confirmed without a node gets a gap when that node
   CHECK_TEXT(subscriber.heard(), "");
 }
 
-TEST("a subscription is in doubt while a worker of another node does not answer") {
+TEST("a subscription is in doubt while a worker of another node does not respond") {
   FeedMesh mesh(2, 2);
   Client subscriber(mesh, mesh.worker(2, 0));
   subscriber.listen("news");

@@ -92,7 +92,7 @@ TEST("a clear needs as many nodes as its level") {
   onlyOf(cluster.ask(firstStep("", QUORUM)), Status::OK, 1);
 }
 
-TEST("the answer to the first step says whether a node of an older release needs a clear of its own") {
+TEST("the response to the first step says whether a node of an older release needs a clear of its own") {
   for (const uint32_t features : {UINT32_MAX, 0U}) {
     Cluster cluster(2);
     cluster.link(1, 2, features);

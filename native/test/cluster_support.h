@@ -1,8 +1,8 @@
 // Fixtures for the tests of replication: two or three nodes in one process, each with a real store and session. Links
 // between them carry bytes only when a test lets them.
 //
-// The first node of the row leads all slots. A link is opened by one node and accepted by the other; a Wire has both of
-// its directions. carry() moves bytes until no node has any left to send.
+// The first node of the replica set leads all slots. A link is opened by one node and accepted by the other; a Wire has
+// both of its directions. carry() moves bytes until no node has any left to send.
 #pragma once
 
 #include <deque>
@@ -66,16 +66,16 @@ class Cluster {
   }
 
   int32_t client(uint16_t number) { return node(number).open(); }
-  // Runs a client's bytes. heard() returns the answers, including later ones.
+  // Runs a client's bytes. heard() returns the responses, including later ones.
   void say(uint16_t number, int32_t connection, std::string_view bytes) {
     heard_[{number, connection}] += node(number).executeAll(connection, bytes);
   }
-  // Returns the answers that a client received since the last call.
+  // Returns the responses that a client received since the last call.
   std::vector<Response> heard(uint16_t number, int32_t connection) {
     collect(number);
     return parseResponses(std::exchange(heard_[{number, connection}], ""));
   }
-  // Runs a client's bytes, delivers all messages between nodes, and returns the client's answers.
+  // Runs a client's bytes, delivers all messages between nodes, and returns the client's responses.
   std::vector<Response> ask(uint16_t number, int32_t connection, std::string_view bytes) {
     say(number, connection, bytes);
     carry();
@@ -104,11 +104,11 @@ class Cluster {
     collect(from);
     return std::exchange(wireOf(from, to).requests, "");
   }
-  // Delivers bytes to the accepting end of a link, and returns its answers.
+  // Delivers bytes to the accepting end of a link, and returns its responses.
   std::string deliver(uint16_t from, uint16_t to, std::string_view bytes) {
     return node(to).executeAll(wireOf(from, to).there, bytes);
   }
-  // Delivers answers to the end that opened the link. Returns its OutputFlags.
+  // Delivers responses to the end that opened the link. Returns its OutputFlags.
   uint32_t respond(uint16_t from, uint16_t to, std::string_view bytes) {
     CHECK(node(from).executeAll(wireOf(from, to).here, bytes).empty());
     return node(from).flags;

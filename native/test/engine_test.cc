@@ -82,7 +82,7 @@ std::string set(const std::string& key, size_t valueBytes, uint8_t level = ONE) 
 
 }  // namespace
 
-TEST("a client that does not read its answers is not served until it reads again") {
+TEST("a client that does not read its responses is not served until it reads again") {
   Server server;
   const int32_t client = server.client();
   server.engine.receive(client, set("large", 60'000));
@@ -209,7 +209,7 @@ TEST("slow requests run for one connection per round") {
   CHECK(server.responses(alsoSlow).size() == 1);
 }
 
-TEST("connections with slow requests get equally many turns") {
+TEST("connections with slow requests get equally many quanta") {
   Server server;
   std::map<int32_t, size_t> asked;
   for (int i = 0; i < 3; i++) asked[server.client()] = 0;
@@ -227,7 +227,7 @@ TEST("connections with slow requests get equally many turns") {
   for (const auto& [client, count] : asked) CHECK(server.responses(client).size() == 11);
 }
 
-TEST("many requests in one chunk run in slices, and the connection is not read if more wait than a chunk has") {
+TEST("many requests in one read run in slices, and the connection is not read if more wait than a read has") {
   Server server;
   const int32_t client = server.client();
   server.network.sent.clear();
@@ -257,7 +257,7 @@ TEST("a link ends as soon as its other end stops sending, even if bytes for it a
   CHECK(ended.size() == 1 && ended[0].connection == link && ended[0].isLink);
 }
 
-TEST("a client gets the answers to all requests that ran before it gets the farewell") {
+TEST("a client gets the responses to all requests that ran before it gets the farewell") {
   Server server({}, "1 2");
   const int32_t link = server.link(2);
   const int32_t client = server.client();
@@ -275,7 +275,7 @@ TEST("a client gets the answers to all requests that ran before it gets the fare
   CHECK(responses.size() == 2 && responses[0].id == 1 && responses[1].id == 0);
 }
 
-TEST("a worker is at rest when no request has come since the last tick, and nobody waits for an answer") {
+TEST("a worker is at rest when no request has come since the last tick, and nobody waits for a response") {
   Server server({}, "1 2");
   const int32_t link = server.link(2);
   const int32_t client = server.client();
@@ -307,7 +307,7 @@ TEST("nothing is written to a connection after it was shut down") {
   CHECK(server.network.sent[client] == sent);
 }
 
-TEST("requests that wait for a node are answered in the round in which its link is closed") {
+TEST("requests that wait for a node get responses in the round in which its link is closed") {
   Server server({}, "1 2");
   const int32_t link = server.link(2);
   const int32_t client = server.client();

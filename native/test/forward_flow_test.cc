@@ -7,7 +7,7 @@ using namespace mesh;
 
 // ---- back-pressure ----
 
-TEST("clients that do not read hold bounded memory, delay nobody, and get every answer later") {
+TEST("clients that do not read hold bounded memory, delay nobody, and get every response later") {
   Mesh mesh({2});
   RedisClient redis(mesh);
   HengeClient henge(mesh, 0);
@@ -31,7 +31,7 @@ TEST("clients that do not read hold bounded memory, delay nobody, and get every 
   CHECK(responses.size() == READS && responses.back().value == value);
 }
 
-TEST("the entry stops reading from clients whose leader takes nothing, and goes on when it does") {
+TEST("the forwarder stops reading from clients whose leader takes nothing, and goes on when it does") {
   Mesh mesh({2});
   RedisClient redis(mesh);
   HengeClient henge(mesh, 2);
@@ -51,7 +51,7 @@ TEST("the entry stops reading from clients whose leader takes nothing, and goes 
 
 // ---- fairness ----
 
-TEST("a small request waits for a few large answers, however many clients have asked for them") {
+TEST("a small request waits for a few large responses, however many clients have asked for them") {
   for (const bool areKnown : {false, true}) {
     Mesh mesh({2});
     std::string reads;

@@ -127,7 +127,7 @@ TEST("a command whose slot has no leader for five seconds gets an error that inv
 
 // ---- batches of several slots ----
 
-// Slots share batches once a client's answers are known to be small.
+// Slots share batches once a client's responses are known to be small.
 RedisClient withSmallResponses(Mesh& mesh, uint16_t forwarder = 1) {
   RedisClient client(mesh, forwarder);
   for (int i = 0; i < 100; i++) client.ask("STRLEN " + mesh.key(1));
@@ -149,7 +149,7 @@ size_t framesOfPipeline(Mesh& mesh, RedisClient& client) {
   return frames;
 }
 
-TEST("a pipeline travels in one frame while its answers are small, and each command is counted") {
+TEST("a pipeline travels in one frame while its responses are small, and each command is counted") {
   Mesh mesh({2, 1, WriteLevel::ONE, "2"});
   RedisClient client = withSmallResponses(mesh);
   const uint64_t before[] = {mesh.host(1).engine.counts().forwarded, mesh.total(&Counters::requests)};
@@ -193,7 +193,7 @@ TEST("a lost shared batch leaves its writes in doubt, and repeats the reads that
 
 // ---- lost connections ----
 
-TEST("an increment whose answer is lost with the forwarding connection does not count twice, and reads repeat") {
+TEST("an increment whose response is lost with the forwarding connection does not count twice, and reads repeat") {
   for (const bool hasRun : {false, true}) {
     Mesh mesh({2});
     RedisClient redis(mesh);
@@ -256,7 +256,7 @@ TEST("a node that stays silent is given up after six seconds") {
   CHECK(contains(client.heard(), "may have been applied") && mesh.way(1, 2).isCut);
 }
 
-TEST("the entry checks the rights of a forwarded request, and a node passes none on") {
+TEST("the forwarder checks the rights of a forwarded request, and a node passes none on") {
   Mesh mesh({3});
   const Rights rights{protocol::UserRole::READ, {mesh.key(1), mesh.key(2)}};
   HengeClient client(mesh, 2, std::make_shared<const Rights>(rights));
@@ -267,7 +267,7 @@ TEST("the entry checks the rights of a forwarded request, and a node passes none
   CHECK(mesh.host(1).engine.counts().forwarded == 2 && mesh.host(2).engine.counts().forwarded == 0);
 }
 
-TEST("the entry keeps a request from a target that lacks its feature, and forwards the others") {
+TEST("the forwarder keeps a request from a target that lacks its feature, and forwards the others") {
   namespace Flag = protocol::RequestFlag;
   for (const bool isOld : {false, true}) {
     Mesh mesh({2, 1, WriteLevel::ONE, "2", isOld ? ~protocol::Feature::CONDITIONAL_TOUCH : UINT32_MAX});
@@ -296,7 +296,7 @@ TEST("a forwarded write shows an item's wrapper only to a user who may read") {
 
 // ---- repeats of lost writes ----
 
-// The client's commands reach node 2, or not, and get no answer. Then node 3 leads.
+// The client's commands reach node 2, or not, and get no response. Then node 3 leads.
 struct Losing : Changing {
   Losing(const std::string& before, const std::string& lost, bool hasRun) {
     client.ask(before);
@@ -338,7 +338,7 @@ TEST("a lost purge of thousands of keys in one slot is repeated") {
   CHECK_TEXT(mesh.other("EXISTS" + keys), ":0");
 }
 
-TEST("a delete that has lost only its answer succeeds, and a set does not come back after a flush") {
+TEST("a delete that has lost only its response succeeds, and a set does not come back after a flush") {
   CHECK_TEXT(Losing("SET k v", "DEL k", true).failOver(), ":0");
   Losing mesh("PING", "SET k v", true);
   CHECK_TEXT(mesh.other("FLUSHALL"), "+OK");
@@ -429,7 +429,7 @@ TEST("a client that gives up on a failed leader leaves no write behind, however 
     RedisClient client(mesh);
     if (isSilent) mesh.way(1, 2).holdsRequests = true;
     else mesh.cut(mesh.way(1, 2));
-    // The second half is for the entry itself.
+    // The second half is for the forwarder itself.
     for (const std::string& key : {mesh.key(1), mesh.key(0)}) {
       for (int i = 0; i < 5'000; i++) client.socket().input += commandsOf("INCR " + key);
     }
@@ -475,7 +475,7 @@ TEST("a client that pipes commands in and closes loses only those of a failed le
 
 // ---- graceful stops ----
 
-TEST("requests that a farewell leaves unanswered did not run, and go to the next leader") {
+TEST("requests that a farewell leaves without a response did not run, and go to the next leader") {
   Changing mesh;
   RedisClient redis(mesh);
   HengeClient henge(mesh, 2);
@@ -514,7 +514,7 @@ TEST("a node that stops without a farewell leaves its writes in doubt") {
   CHECK(contains(client.heard(), "may have been applied"));
 }
 
-TEST("a node that stops answers every command that it has read, runs no other, and then closes") {
+TEST("a node that stops responses every command that it has read, runs no other, and then closes") {
   Mesh mesh({2});
   RedisClient client(mesh);
   RedisClient idle(mesh);

@@ -1,5 +1,5 @@
-// What watches through an entry promise: each client gets its own events, every loss is told, and an answer to WATCH
-// proves that the target has the prefixes.
+// The guarantees of watches through a forwarder: each client gets its own events, every loss is told, and a response to
+// WATCH proves that the target has the prefixes.
 #include "support/henge_client.h"
 
 namespace {
@@ -27,7 +27,7 @@ struct Watching : HengeClient {
     send(wire::encode({wire::WATCH, 9, "", "", list}));
     return told();
   }
-  // Takes the answers, and the keys of the events.
+  // Takes the responses, and the keys of the events.
   std::string told() {
     std::string all;
     for (const wire::Response& frame : wire::parseResponses(std::exchange(socket().output, {}))) {
@@ -73,7 +73,7 @@ TEST("clients share one watch at the target, and each gets the events of its own
   CHECK_TEXT(one.told(), "c2 ");
 }
 
-TEST("a WATCH is answered only by a WATCH that the target got after it") {
+TEST("a WATCH is confirmed only by a WATCH that the target got after it") {
   Behind mesh;
   Watching early(mesh);
   Watching late(mesh);
@@ -172,7 +172,7 @@ TEST("a client that does not read loses events, and the others lose none") {
   CHECK(told.substr(told.size() - 4) == "gap ");
 }
 
-TEST("the entry refuses a WATCH without the feature, without a target, beyond the limits or beyond a user's prefixes") {
+TEST("the forwarder refuses a WATCH without the feature or a target, or beyond the limits or a user's prefixes") {
   Behind mesh;
   for (const uint16_t target : {uint16_t{0}, uint16_t{2}}) {
     HengeClient client(mesh, target, nullptr, target == 0 ? protocol::Feature::FORWARD_WATCH : 0);

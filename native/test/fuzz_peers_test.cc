@@ -1,8 +1,8 @@
-// A million frames reach one node of three: from clients, from other nodes, and as answers on its links to them.
+// A million frames reach one node of three: from clients, from other nodes, and as responses on its links to them.
 //
-// The clients are honest, and the promises to them are checked: each request gets exactly one answer, whatever the
-// other nodes do. Those nodes flip bits, cut frames short, send answers to no request, name random epochs, or
-// disappear. The node leads the even slots and other nodes the odd ones, so frames meet every state. Each chunk lies in
+// The clients are honest, and the promises to them are checked: each request gets exactly one response, whatever the
+// other nodes do. Those nodes flip bits, cut frames short, send responses to no request, name random epochs, or
+// disappear. The node leads the even slots and other nodes the odd ones, so frames meet every state. Each block lies in
 // an allocation of exactly its size, so that AddressSanitizer detects reads beyond its end.
 #include <algorithm>
 #include <array>
@@ -263,7 +263,7 @@ class Fuzzer {
   void respondOn(Peer& peer) {
     std::string bytes;
     while (!peer.asked.empty() && bytes.size() < 4'096) {
-      // Now and then one answer covers several requests. That is valid if it is OK and all of them are writes.
+      // Now and then one response covers several requests. That is valid if it is OK and all of them are writes.
       const size_t skipped = random_.below(8) == 0 ? random_.below(static_cast<uint32_t>(peer.asked.size())) : 0;
       peer.asked.erase(peer.asked.begin(), peer.asked.begin() + static_cast<std::ptrdiff_t>(skipped));
       bytes += spoil(responseTo(random_.below(500) == 0 ? random_.word() : peer.asked.front()));
@@ -344,7 +344,7 @@ class Fuzzer {
     }
   }
 
-  // Ends the links and lets all deadlines pass, so that every waiting request is answered.
+  // Ends the links and lets all deadlines pass, so that every waiting request gets a response.
   void finish() {
     for (Peer& peer : peers_) node_.session().disconnect(peer.link);
     const auto endWaits = [this] {
@@ -375,7 +375,7 @@ class Fuzzer {
 
 }  // namespace
 
-TEST("a million frames from other nodes crash nothing, and each client request gets one answer") {
+TEST("a million frames from other nodes crash nothing, and each client request gets one response") {
   std::printf("HENGE_SEED=%llu\n", static_cast<unsigned long long>(check::seed()));
   std::fflush(stdout);
   Fuzzer().run();

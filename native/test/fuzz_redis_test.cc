@@ -30,7 +30,7 @@ void mutate(Random& random, std::string* bytes) {
 
 constexpr size_t WORD_BYTES_MAX = 40;
 
-// What the parser finds in these bytes if they come in chunks of at most this size.
+// What the parser finds in these bytes if they come in blocks of at most this size.
 std::string parsedOf(std::string_view bytes, Random& random, uint32_t blockBytesMax) {
   std::string found;
   std::string waiting;
@@ -291,7 +291,7 @@ class Commands {
   Texts keys_;
 };
 
-TEST("random commands give the same replies through three nodes, in any chunks, as on one node") {
+TEST("random commands give the same replies through three nodes, in any blocks, as on one node") {
   Mesh one;
   Mesh three({3, 2, WriteLevel::ALL});
   RedisClient direct(one);
@@ -421,7 +421,7 @@ std::string batchOf(Mesh& mesh, Commands& commands) {
   return batch;
 }
 
-TEST("every batch of a broken node gets one answer, and leaves the store sound") {
+TEST("every batch of a broken node gets one response, and leaves the store sound") {
   Mesh mesh({2, 2, WriteLevel::ONE, "1 2"});
   if (lua::loadLibrary()) mesh.enableScripts();
   Commands commands(mesh, "", true);
@@ -437,7 +437,7 @@ TEST("every batch of a broken node gets one answer, and leaves the store sound")
   mesh.audit();
 }
 
-TEST("every command gets one reply while requests and answers between nodes are damaged") {
+TEST("every command gets one reply while requests and responses between nodes are damaged") {
   Mesh mesh({3});
   RedisClient client(mesh);
   Commands commands(mesh, " quit" + SUBSCRIPTIONS);

@@ -1,9 +1,9 @@
 // More than a million frames, valid and invalid, on connections that are opened, cut and dropped at random.
 //
-// Half of the connections are honest: they send whole frames, and must get exactly their own answers, in order. The
+// Half of the connections are honest: they send whole frames, and must get exactly their own responses, in order. The
 // others flip bits, cut frames short, lie about lengths, send noise, or say no hello. Every connection fills its values
 // with a byte of its own. If several of these bytes follow each other in another connection's output, memory has
-// leaked. Each chunk and each output lies in an allocation of exactly its size, so that AddressSanitizer detects
+// leaked. Each block and each output lies in an allocation of exactly its size, so that AddressSanitizer detects
 // accesses beyond its end.
 //
 // A frame that is cut short takes the first bytes of the next one for its key. These bytes (deadline and id) also carry
@@ -39,7 +39,7 @@ struct Peer {
   char mark = 0;
   uint8_t tag = 0;
   uint32_t nextId = 0;
-  std::deque<uint32_t> expected;  // ids of expected answers, in order (honest connections only)
+  std::deque<uint32_t> expected;  // ids of expected responses, in order (honest connections only)
 };
 
 class Fuzzer {
@@ -125,7 +125,7 @@ class Fuzzer {
   std::string honestFrame(Peer& peer) {
     const uint32_t id = peer.nextId++;
     const Frame frame = validFrame(peer, id);
-    // JavaScript answers control frames. They get an answer here only if the queue is full.
+    // JavaScript responds to control frames. They get a response here only if the queue is full.
     if (frame.opcode != 0x23) peer.expected.push_back(id);
     return encode(frame);
   }
@@ -196,7 +196,7 @@ class Fuzzer {
       CHECK(status <= Status::NOT_TEXT || status == Status::QUEUED);
       if (!peer.isHonest) continue;
       if (response.status == static_cast<uint8_t>(Status::BUSY)) {
-        // A refused control frame, which is not in `expected`, or an answer of the store.
+        // A refused control frame, which is not in `expected`, or a response of the store.
         if (peer.expected.empty() || peer.expected.front() != response.id) continue;
       }
       CHECK(!peer.expected.empty());

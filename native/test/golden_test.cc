@@ -1,5 +1,5 @@
 // The golden bytes of docs/internals/protocol.md, with which clients and nodes in any language can be checked. Requests
-// must be parsed as described, answers and requests to other nodes must be written exactly like this, and malformed
+// must be parsed as described, responses and requests to other nodes must be written exactly like this, and malformed
 // frames must get the given status. test/unit/wire/vectors.test.ts reads the same files.
 #include <map>
 
@@ -39,7 +39,7 @@ henge::Item cityItem() {
   return item;
 }
 
-// The encoder's bytes for every golden answer but those that JavaScript writes, by name.
+// The encoder's bytes for every golden response but those that JavaScript writes, by name.
 std::map<std::string, std::string> encodeAll() {
   char out[256];
   const auto status = [&out](uint32_t id, Status given) {
@@ -61,7 +61,7 @@ std::map<std::string, std::string> encodeAll() {
   const Operation getLeased = operation(Opcode::GET, Flag::LEASE);
   const Operation getCompared =
       operation(Opcode::GET, henge::ReadLevel::DEGRADED | Flag::WANT_META | Flag::COMPARED);
-  // The answer with the item "city:3", and with changes.
+  // The response with the item "city:3", and with changes.
   const auto lagos = [](Status given, int hints = 0, uint64_t ttlMs = 59'000, uint32_t epoch = 0) {
     OperationResult made = henge::resultWith(given);
     made.hints = static_cast<uint8_t>(hints);
@@ -112,7 +112,7 @@ std::map<std::string, std::string> encodeAll() {
       {"clear-answer", std::string(out, henge::encodeClear(out, 19, {4096, 77, 2}))},
       {"expired", status(3, Status::EXPIRED)},
       {"refused", std::string(out, henge::encodeSentence(out, 8, Status::REFUSED, refusal))},
-      // Answers to other nodes, and answers that have only a status.
+      // Responses to other nodes, and responses that have only a status.
       {"not-ready", status(8, Status::NOT_READY)},
       {"not-in-sync", status(3, Status::NOT_IN_SYNC)},
       {"not-enough-replicas", status(8, Status::NOT_ENOUGH_REPLICAS)},
@@ -150,7 +150,7 @@ TEST("every golden request is parsed into the described operation") {
   }
 }
 
-TEST("the encoder writes every golden answer") {
+TEST("the encoder writes every golden response") {
   const std::map<std::string, std::string> responses = encodeAll();
   for (const Vector& vector : vectors("responses")) {
     const std::string& name = vector.at("name");

@@ -6,7 +6,7 @@ namespace {
 
 using namespace cluster;
 
-// The row's marks: node 1 is HOME FORMER, node 2 a member of both lists, node 3 RECEIVER GOAL NEXT.
+// The replica set's marks: node 1 is HOME FORMER, node 2 a member of both lists, node 3 RECEIVER GOAL NEXT.
 replica_sets::Epoch changing(uint32_t epoch, bool isCancelled = false) {
   replica_sets::Epoch made = replica_sets::epochOf(SLOTS, epoch, 2, "1 2 3", false);
   const uint8_t former = isCancelled ? ReplicaMark::GOAL : ReplicaMark::FORMER;
@@ -68,7 +68,7 @@ TEST("a slot can be handed over only when all copies are in sync") {
   CHECK(nodes.three.set("new", "after").status == Status::OK);
 }
 
-TEST("a node that gave a slot away without an answer asks for all items when it leads the slot again") {
+TEST("a node that gave a slot away without a response asks for all items when it leads the slot again") {
   Trio nodes;
   nodes.sync();
   CHECK(nodes.handOver() == ALL);
@@ -189,14 +189,14 @@ TEST("a slot is not given away while a write to it is in flight or was lost") {
   CHECK(nodes.one.copies().handOver.give(slot) == slot);
 }
 
-TEST("a leader does not open a slot that it gave away, even if the next leader's answer is lost") {
+TEST("a leader does not open a slot that it gave away, even if the next leader's response is lost") {
   Trio nodes;
   nodes.sync();
   CHECK(nodes.one.copies().handOver.give(nodes.one.copies().handOver.seal(3, ALL)) == ALL);
   nodes.one.copies().handOver.unseal(ALL, false);
   CHECK(nodes.one.set("old", "x").status == Status::MOVED && nodes.one.get("old") == "[9]");
   CHECK(nodes.three.copies().handOver.acceptLead(1, 2, ALL) == ALL);
-  // the answer was lost, so the slots are offered again
+  // the response was lost, so the slots are offered again
   CHECK(nodes.three.copies().handOver.acceptLead(1, 2, ALL) == ALL);
   CHECK(nodes.three.copies().handOver.acceptLead(1, 1, ALL) == std::string(SLOTS / 8, 0));
 }
@@ -283,7 +283,7 @@ TEST("a node that asks who leads a slot learns it from the hand-over that gives 
   Trio nodes;
   nodes.sync();
   const std::string offered = nodes.one.copies().handOver.give(nodes.one.copies().handOver.seal(3, ALL));
-  CHECK(nodes.three.copies().handOver.acceptLead(1, 2, offered) == ALL);  // the answer is lost
+  CHECK(nodes.three.copies().handOver.acceptLead(1, 2, offered) == ALL);  // the response is lost
   for (Node* node : nodes.all()) CHECK(henge::install(*node->memory, changing(3, true).installation()));
   CHECK(nodes.one.state(0) == SlotState::FAILING_OVER && nodes.three.state(0) == SlotState::PRIMARY);
   Link toOne(nodes.three, nodes.three.worker(), nodes.one);
@@ -335,7 +335,7 @@ TEST("a replica that missed a slot's way back takes over when the change is susp
   for (uint16_t slot = 0; slot < SLOTS; slot++) CHECK(nodes.two.state(slot) == SlotState::FAILING_OVER);
 }
 
-TEST("the first node of a row takes over if it only guesses who led before") {
+TEST("the first node of a replica set takes over if it only guesses who led before") {
   Trio nodes;
   nodes.sync();
   CHECK(nodes.handOver() == ALL);

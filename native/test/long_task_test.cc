@@ -1,4 +1,4 @@
-// What commands promise that take many turns, and what happens to clients that make a worker keep too much.
+// The guarantees of commands that take many quanta, and what happens to clients that make a worker keep too much.
 #include "../commands/redis/hashes.h"
 #include "support/measured.h"
 
@@ -47,7 +47,7 @@ TEST("commands that pause at every chance give the same replies") {
   CHECK(heard[0] == heard[1] && !contains(heard[0], "-ERR"));
 }
 
-TEST("commands that arrive in parts and run in many turns keep their keys in order") {
+TEST("commands that arrive in parts and run in many quanta keep their keys in order") {
   Measured mesh;
   Texts mset{"MSET"};
   Texts mget{"MGET"};
@@ -80,7 +80,7 @@ TEST("other clients are served during a long transaction, and see none of it bef
   }
 }
 
-TEST("requests of another node do not wait for the turns of all heavy clients") {
+TEST("requests of another node do not wait for the quanta of all heavy clients") {
   constexpr size_t HEAVY = 60;
   Measured mesh;
   RedisClient forwarded(mesh, 2);
@@ -110,7 +110,7 @@ TEST("a long transaction on a key that changes in every round succeeds, and lose
   CHECK_TEXT(client.ask("GET " + mesh.tag), std::to_string(20'000 + increments));
 }
 
-TEST("a leader that stops does not finish a long task, and its entry says that it was not applied") {
+TEST("a leader that stops does not finish a long task, and its forwarder says that it was not applied") {
   Measured mesh;
   RedisClient client(mesh, 2);
   beginLongTask(mesh, client);
@@ -119,7 +119,7 @@ TEST("a leader that stops does not finish a long task, and its entry says that i
   CHECK(contains(client.heard(), "it was not applied") && mesh.writes() == 0);
 }
 
-TEST("an entry waits for a long task beyond the time for which a leader may be silent") {
+TEST("a forwarder waits for a long task beyond the time for which a leader may be silent") {
   Measured mesh;
   RedisClient client(mesh, 2);
   beginLongTask(mesh, client);
@@ -134,7 +134,7 @@ TEST("an entry waits for a long task beyond the time for which a leader may be s
 // ---- memory ----
 
 TEST("long tasks of many clients run one after the other, so that none is closed for its memory") {
-  // The smaller tasks hold their values for several turns.
+  // The smaller tasks hold their values for several quanta.
   for (const size_t keys : {size_t{12}, size_t{30}}) {
     Measured mesh;
     mesh.host(1).engine.limit({UINT32_MAX, 0, 48 * MIB});

@@ -1,5 +1,5 @@
-// A loop with real sockets: whatever clients do, each gets its own answers, complete and in order. Every test runs with
-// io_uring and with epoll.
+// A loop with real sockets: whatever clients do, each gets its own responses, complete and in order. Every test runs
+// with io_uring and with epoll.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <sys/resource.h>
@@ -56,7 +56,7 @@ class Server {
     loop_ = std::make_unique<henge::Loop>(engine_, lock_, memory, nullptr, [this] { greetAll(); });
     CHECK(loop_->start(io) && loop_->io() == io);
     const int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-    // Accepted connections inherit the small send buffer, so that a few answers fill it.
+    // Accepted connections inherit the small send buffer, so that a few responses fill it.
     setsockopt(listener, SOL_SOCKET, SO_SNDBUF, &SEND_BYTES, sizeof SEND_BYTES);
     sockaddr_in address = loopback(0);
     socklen_t bytes = sizeof address;
@@ -121,7 +121,7 @@ class Client {
     const linger now = {1, 0};
     setsockopt(socket_, SOL_SOCKET, SO_LINGER, &now, sizeof now);
   }
-  // Waits for `count` answers.
+  // Waits for `count` responses.
   std::vector<Response> responses(size_t count) {
     std::string bytes;
     size_t found = 0;
@@ -170,7 +170,7 @@ std::string gets(size_t count, const std::string& key) {
   return bytes;
 }
 
-// Answers everything that a connection sends with the same bytes.
+// Responds to everything that a connection sends with the same bytes.
 class Echo final : public henge::Inlet {
  public:
   Echo(henge::Outlet& outlet, std::string response) : outlet_(outlet), response_(std::move(response)) {}
@@ -265,7 +265,7 @@ TEST("more busy connections than buffers take turns, and those that are paused o
   CHECK(heard(PAUSED) == 1);
 }
 
-TEST("a request that arrives while answers go to more connections than one system call serves gets its answer once") {
+TEST("a request that arrives while responses go to more connections than one system call serves gets one response") {
   constexpr int32_t CONNECTIONS = 1'100;
   Pairs pairs(CONNECTIONS);
   henge::Sockets& sockets = pairs.sockets();
@@ -283,8 +283,8 @@ TEST("a request that arrives while answers go to more connections than one syste
   CHECK(heard == "event" + response);
 }
 
-TEST_EACH_IO("clients that do not read delay no others, and get every answer once they read") {
-  // Small answers are collected in a buffer and large ones are not. Both kinds fill the sockets.
+TEST_EACH_IO("clients that do not read delay no others, and get every response once they read") {
+  // Small responses are collected in a buffer and large ones are not. Both kinds fill the sockets.
   for (const size_t valueBytes : {size_t{1'000}, size_t{VALUE_BYTES_MAX / 2}}) {
     const std::string value(valueBytes, 'v');
     const size_t count = 100'000 / valueBytes + 5;
@@ -305,7 +305,7 @@ TEST_EACH_IO("clients that do not read delay no others, and get every answer onc
   }
 }
 
-TEST_EACH_IO("a client that closes its sending side still gets all answers") {
+TEST_EACH_IO("a client that closes its sending side still gets all responses") {
   const std::string value(VALUE_BYTES_MAX, 'v');
   Server server(io);
   Client client(server);
@@ -316,7 +316,7 @@ TEST_EACH_IO("a client that closes its sending side still gets all answers") {
   checkValues(client.all(), 40, value);
 }
 
-TEST_EACH_IO("clients that connect and disconnect at any moment get only their own answers") {
+TEST_EACH_IO("clients that connect and disconnect at any moment get only their own responses") {
   check::Random random;
   Server server(io);
   std::vector<std::pair<std::string, std::unique_ptr<Client>>> clients(40);
@@ -342,7 +342,7 @@ TEST_EACH_IO("clients that connect and disconnect at any moment get only their o
   while (server.counts().open > 0) usleep(1'000);
 }
 
-TEST_EACH_IO("a loop that ends has sent all answers, and closes all connections") {
+TEST_EACH_IO("a loop that ends has sent all responses, and closes all connections") {
   auto server = std::make_unique<Server>(io);
   Client client(*server);
   Client idle(*server);

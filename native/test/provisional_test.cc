@@ -151,7 +151,7 @@ TEST("a delete or clear during the doubt ends provisional values and leases") {
   for (const char* key : {"a:new", "a:old"}) CHECK(cluster.valueOf(key) == "(none)");
 }
 
-TEST("an increment of a hidden item is answered, and neither destroys the item nor gets a lease") {
+TEST("an increment of a hidden item gets a response, and neither destroys the item nor gets a lease") {
   Doubting cluster;
   const std::string large(VALUE_BYTES_MAX, 'x');
   cluster.ask(set(1, "k", "old"));

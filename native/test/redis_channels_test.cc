@@ -32,7 +32,7 @@ TEST("a message waits for the earlier writes of its pipeline, and for all writes
   }
 }
 
-TEST("messages do not wait for each other's answers, and later commands do not wait for them") {
+TEST("messages do not wait for each other's responses, and later commands do not wait for them") {
   Stage stage;
   RedisClient near(stage, 1);
   CHECK_TEXT(near.ask("SUBSCRIBE c"), "[subscribe,c,:1]");
@@ -166,7 +166,7 @@ TEST("a node that is cut off refuses messages and counts") {
   CHECK_TEXT(stage.publisher.heard(), joined({error, "; ", error, "; ", error}));
 }
 
-TEST("the walks over very many subscriptions keep to the budget of each turn") {
+TEST("the walks over very many subscriptions keep to the budget of each quantum") {
   Stage stage;
   Texts words = {"SUBSCRIBE"};
   for (int i = 0; i < 20'000; i++) words.push_back(std::to_string(i));

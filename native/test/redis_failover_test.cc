@@ -85,7 +85,7 @@ TEST("a read waits for its leader if a copy that it needs is silent too, and not
   }
 }
 
-TEST("a copy of another epoch, or one that is not in sync, answers no read") {
+TEST("a copy of another epoch, or one that is not in sync, serves no read") {
   for (const bool isKnown : {false, true}) {
     Failover mesh(2, "2 3");
     const replica_sets::Epoch epoch = replica_sets::epochOf(SLOTS, isKnown ? 3 : 2, 2, "2 3", false);
@@ -96,7 +96,7 @@ TEST("a copy of another epoch, or one that is not in sync, answers no read") {
   }
 }
 
-TEST("an entry that may have been replaced does not answer from its own copy") {
+TEST("a forwarder that may have been replaced does not serve reads from its own copy") {
   Mesh mesh({3, 2});
   RedisClient client(mesh);
   mesh.host(1).memory.view().header->leaseOverdueAtMs = 1;
@@ -178,7 +178,7 @@ TEST("degraded reads take thousands of keys in one slot, large values and long p
   }
 }
 
-TEST("reads that wait for room on the way to a silent leader are answered too") {
+TEST("reads that wait for room on the way to a silent leader are served too") {
   Failover mesh(2, "2 3");
   mesh.silence();
   std::deque<RedisClient> clients;
@@ -189,7 +189,7 @@ TEST("reads that wait for room on the way to a silent leader are answered too") 
 
 // ---- slow leaders ----
 
-TEST("a late leader answers its reads itself, and a pause is not taken for its round trip") {
+TEST("a late leader serves its reads itself, and a pause is not taken for its round trip") {
   Failover mesh(2, "2 1");
   for (const uint64_t lateMs : {400U, 400U, 1'000U, 2'000U}) {
     mesh.silence();
@@ -215,7 +215,7 @@ TEST("a leader whose writes wait for a replica is not silent") {
   CHECK(mesh.client.ask("GET k") == "(nil)" && mesh.degraded() == 0);
 }
 
-TEST("an answer that trickles in for longer than a failover keeps its connection, and costs later writes no time") {
+TEST("a response that trickles in for longer than a failover keeps its connection, and costs later writes no time") {
   Failover mesh(2, "2 1");
   const std::string value(100'000, 'x');
   mesh.client.call({"SET", "k", value});

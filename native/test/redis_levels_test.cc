@@ -3,7 +3,7 @@
 
 using namespace mesh;
 
-TEST("a writing command that changes nothing is answered when a majority has what it has read") {
+TEST("a writing command that changes nothing returns when a majority has what it has read") {
   for (const char* command : {"SET k w NX", "SETNX k w", "INCR k", "HSET k f v", "PERSIST k", "EXPIRE absent 5"}) {
     Mesh mesh({2, 2, WriteLevel::QUORUM, "1 2"});
     RedisClient client(mesh);

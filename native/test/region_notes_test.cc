@@ -54,7 +54,7 @@ struct Followed : Synced {
   }
 };
 
-TEST("a shared write is answered when a replica has its note, and other writes at once") {
+TEST("a shared write is acknowledged when a replica has its note, and other writes at once") {
   Followed cluster(2);
   cluster.say(set(1, "s:a", "v") + set(2, "other", "v") + set(3, "s:b", "v", Flag::LOCAL));
   CHECK(cluster.heard().size() == 2 && cluster.entriesOn(2).empty());
@@ -79,7 +79,7 @@ TEST("every slot has a key for its notes") {
   CHECK(slots.size() == henge::protocol::SLOTS);
 }
 
-TEST("a write at quorum has its note in its own slot, and is answered once") {
+TEST("a write at quorum has its note in its own slot, and is acknowledged once") {
   Followed cluster(3);
   onlyOf(cluster.ask(set(1, "s:a", "v", QUORUM)), Status::OK, 1);
   CHECK(henge::slotOf(cluster.notesOn(3).at(0)) == henge::slotOf("s:a"));

@@ -4,7 +4,7 @@
 
 using namespace replicate;
 
-TEST("a write at level one is answered at once, and reaches every copy later") {
+TEST("a write at level one is acknowledged at once, and reaches every copy later") {
   Synced cluster(3);
   cluster.say(set(1, "k", "v"));
   onlyOf(cluster.heard(), Status::OK, 1);
@@ -15,7 +15,7 @@ TEST("a write at level one is answered at once, and reaches every copy later") {
   CHECK(!isAnyMissed(cluster, 2) && !isAnyMissed(cluster, 3));
 }
 
-TEST("a write at level quorum is answered when a majority has it, and at level all when all copies have it") {
+TEST("a write at level quorum is acknowledged when a majority has it, and at level all when all copies have it") {
   Synced cluster(3);
   cluster.say(set(1, "q", "v", QUORUM) + set(2, "a", "v", ALL));
   CHECK(cluster.heard().empty());
@@ -68,7 +68,7 @@ TEST("a write whose link broke is sent again on the next link") {
   CHECK(onlyOf(cluster.ask(2, get(2, "k", DEGRADED)), Status::OK, 2) == "v");
 }
 
-TEST("a write whose copy leaves the row is acknowledged by the copy that takes its place in the next epoch") {
+TEST("a write whose copy leaves the replica set is acknowledged by its replacement in the next epoch") {
   Synced cluster(3);
   cluster.installAll(2, "1 2");
   cluster.say(set(1, "k", "v", QUORUM));
@@ -149,7 +149,7 @@ void writeBeforeMove(Cluster& cluster, uint8_t level, Move move = Move::WHOLE) {
   CHECK(cluster.heard().empty());
 }
 
-TEST("a node knows who leads a slot as soon as the next leader has answered, without waiting for JavaScript") {
+TEST("a node knows who leads a slot as soon as the next leader has responded, without waiting for JavaScript") {
   Cluster cluster(3);
   cluster.linkAll();
   for (const uint16_t number : {uint16_t{2}, uint16_t{3}, uint16_t{1}}) beginMove(cluster, number, Move::WHOLE);
@@ -219,7 +219,7 @@ TEST("a waiting write fails before its deadline once no further vote can come") 
   }
 }
 
-TEST("acknowledgements of the old row and of the new row are not added up") {
+TEST("acknowledgements of the old replica set and of the new replica set are not added up") {
   Synced cluster(4);
   // Node 1 keeps the slots. Node 4 gets a copy in place of node 2, and node 3 is only just back.
   replica_sets::Epoch made = replica_sets::epochOf(henge::protocol::SLOTS, 2, 3, "1 2 3 4", false);
@@ -247,7 +247,7 @@ TEST("acknowledgements of the old row and of the new row are not added up") {
   onlyOf(cluster.heard(), Status::NOT_ENOUGH_REPLICAS, 1);
 }
 
-TEST("a quorum read is answered when a majority has the returned version") {
+TEST("a quorum read is served when a majority has the returned version") {
   Synced cluster(3);
   cluster.ask(set(1, "k", "v"));
   cluster.say(get(2, "k", QUORUM) + get(3, "none", QUORUM));
@@ -318,7 +318,7 @@ TEST("a quorum read of an expired item is a miss, even if a copy still has it") 
   onlyOf(cluster.ask(get(2, "k", QUORUM)), Status::NOT_FOUND, 2);
 }
 
-// The version in the extras of an answer with WANT_META.
+// The version in the extras of a response with WANT_META.
 henge::Version versionIn(const Response& response) {
   CHECK(response.extras.size() == henge::protocol::META_BYTES);
   return henge::loadVersion(response.extras.data());
@@ -339,7 +339,7 @@ TEST("a degraded miss has the version of the delete, so that it wins against a c
   CHECK(versionIn(stale[0]) < versionIn(deleted[0]));
 }
 
-TEST("a copy that is not in sync answers compared reads with its epoch, and marks that it may lack something") {
+TEST("a copy that is not in sync serves compared reads with its epoch, and marks that it may lack something") {
   Cluster cluster(2);
   cluster.link(1, 2);
   cluster.ask(set(1, "k", "v", QUORUM));

@@ -7,7 +7,7 @@ using namespace replicate;
 using henge::OutputFlag::BEHIND;
 using henge::OutputFlag::CLOSE;
 
-TEST("the writes of one chunk are acknowledged by one OK with the id of the last write") {
+TEST("the writes of one time slice are acknowledged by one OK with the id of the last write") {
   Synced cluster(2);
   std::string writes;
   for (uint32_t id = 1; id <= 100; id++)
@@ -36,7 +36,7 @@ TEST("a replica asks for an item that clients use at the leader, and that it lac
   onlyOf(cluster.ask(2, get(7, "unused", NEAREST)), Status::NOT_FOUND, 7);
 }
 
-TEST("answers to JavaScript's requests on a link may come in any order, and acknowledge no writes") {
+TEST("responses to JavaScript's requests on a link may come in any order, and acknowledge no writes") {
   Cluster cluster(2);
   const int32_t link = cluster.link(1, 2);
   henge::Session& session = cluster.node(1).session();
@@ -55,7 +55,7 @@ TEST("answers to JavaScript's requests on a link may come in any order, and ackn
   CHECK(responses[1].requestId == first && responses[1].status == static_cast<uint8_t>(Status::BUSY));
 }
 
-TEST("an answer without a request ends the link, and so do malformed bytes") {
+TEST("a response without a request ends the link, and so do malformed bytes") {
   for (const std::string& nonsense :
        {acknowledgement(77), acknowledgement(0), bytesOf(~uint32_t{0}), std::string("\x04\0\0\0", 4)}) {
     Synced cluster(2);
@@ -65,7 +65,7 @@ TEST("an answer without a request ends the link, and so do malformed bytes") {
   }
 }
 
-TEST("answers on a link work the same however their bytes are split") {
+TEST("responses on a link work the same however their bytes are split") {
   Synced cluster(2);
   std::string writes;
   for (uint32_t id = 1; id <= 20; id++) writes += set(id, "k", "v", QUORUM);
@@ -177,7 +177,7 @@ TEST("a frame from a newer epoch waits until that epoch is installed") {
   onlyOf(cluster.heard(), Status::OK, 1);
 }
 
-TEST("a connection ends if a frame or an answer on it names an epoch that no node can have reached") {
+TEST("a connection ends if a frame or a response on it names an epoch that no node can have reached") {
   constexpr uint32_t ABSURD = 1'000'000;
   Synced cluster(2);
   cluster.say(set(1, "k", "v"));
@@ -192,7 +192,7 @@ TEST("a connection ends if a frame or an answer on it names an epoch that no nod
   CHECK(is(cluster.ask(set(2, "k", "w", QUORUM)).back(), Status::OK, 2));
 }
 
-TEST("a node that no longer leads answers its waiting reads at once, and its waiting writes when another node leads") {
+TEST("a former leader responds to its waiting reads at once, and to its waiting writes when another node leads") {
   Synced cluster(2);
   cluster.ask(set(1, "k", "v", QUORUM));
   cluster.say(set(2, "k", "w", QUORUM) + get(3, "k", QUORUM));
@@ -204,7 +204,7 @@ TEST("a node that no longer leads answers its waiting reads at once, and its wai
   CHECK(is(responses[0], Status::NOT_READY, 3));
 }
 
-TEST("a write is answered at its deadline, and a later acknowledgement has no effect") {
+TEST("a write gets its response at its deadline, and a later acknowledgement has no effect") {
   Synced cluster(2);
   cluster.say(set(1, "k", "v", QUORUM, 0, 200) + set(2, "k", "w", QUORUM));
   const std::string requests = cluster.take(1, 2);
@@ -253,7 +253,7 @@ TEST("a request of JavaScript beyond the limit is refused, and the link goes on"
   CHECK(cluster.take(1, 2).empty());
 }
 
-TEST("the answer for a client that is gone is dropped") {
+TEST("the response for a client that is gone is dropped") {
   Synced cluster(2);
   const int32_t client = cluster.client(1);
   cluster.say(1, client, set(1, "k", "v", QUORUM));

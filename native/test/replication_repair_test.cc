@@ -29,7 +29,7 @@ TEST("the watermark does not cover a write that is still on its way to the repli
   CHECK(pair.leader.copies().peers.watermarkMs(2) == startMs + 30);
 }
 
-TEST("the watermark stays at the clock of a worker that is in the middle of a chunk") {
+TEST("the watermark stays at the clock of a worker that is in the middle of a time slice") {
   Pair pair;
   pair.leader.addWorker();
   const uint64_t startMs = pair.leader.ms;

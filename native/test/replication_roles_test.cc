@@ -1,5 +1,5 @@
-// Which node may answer and which may lead: levels of reads and writes, which frames are applied, and changes of
-// leaders.
+// Tests of which node may respond and which may lead: levels of reads and writes, which frames are applied, and changes
+// of leaders.
 #include <unistd.h>
 
 #include "support/audit.h"
@@ -67,7 +67,7 @@ TEST("each slot state serves exactly the allowed operations") {
   CHECK(pair.leader.set("key", "v", 1).status == Status::NOT_READY);
 }
 
-TEST("an answer from a replica is marked as degraded, and one from the leader never is") {
+TEST("a response from a replica is marked as degraded, and one from the leader never is") {
   Pair pair;
   pair.set("key", "v");
   pair.link.deliverAll();
@@ -78,7 +78,7 @@ TEST("an answer from a replica is marked as degraded, and one from the leader ne
   CHECK(pair.copy.act(Opcode::GET, "absent", level).hints == protocol::Hint::DEGRADED);
 }
 
-TEST("a leader that stood still until its fence passed acknowledges no write, and still answers reads") {
+TEST("a leader that stood still until its fence passed acknowledges no write, and still serves reads") {
   Pair pair;
   pair.set("key", "v");
   pair.leader.memory->setFence(pair.leader.ms + 100);
@@ -280,7 +280,7 @@ TEST("a replica that loses another replica and then its leader trusts its own co
   }
 }
 
-TEST("a take-over can end only in the epoch in which it began") {
+TEST("a failover can end only in the epoch in which it began") {
   Pair pair;
   pair.copy.install(2, 2, "2 1-");
   pair.copy.install(3, 2, "2 1~");
@@ -324,7 +324,7 @@ TEST("an epoch is installed only once, and older ones never") {
   CHECK(node.memory->epoch() == 3 && node.state(0) == SlotState::FAILING_OVER);
 }
 
-TEST("peers are added and removed with the rows, but stay while there is a link to them") {
+TEST("peers are added and removed with the replica sets, but stay while there is a link to them") {
   Node node(1);
   node.install(1, 2, "1 2", true);
   CHECK(node.copies().links.open(2) >= 0);
@@ -392,7 +392,7 @@ TEST("a former leader that returns with a new memory lacks everything, although 
   CHECK(hasSlot(second.copies().catchUp.peerBits(1).whole, slot));
 }
 
-TEST("the steward is the living worker with the lowest place") {
+TEST("the maintenance worker is the living worker with the lowest index") {
   Node node(1);
   Worker& second = node.addWorker();
   CHECK(node.copies().siblings.isMaintenanceWorker() && !second.copies().siblings.isMaintenanceWorker());

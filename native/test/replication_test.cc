@@ -155,7 +155,7 @@ TEST("writes for a member that is away are not sent, but count as missed") {
   CHECK(pair.copy.get("key", ReadLevel::NEAREST) == "value");
 }
 
-TEST("a new copy of a row lacks everything") {
+TEST("a new copy of a replica set lacks everything") {
   Pair pair;
   pair.set("key", "value");
   Node third(3);
@@ -166,7 +166,7 @@ TEST("a new copy of a row lacks everything") {
   Link link(pair.leader, pair.leader.worker(), third);
   catchUp(pair.leader, pair.leader.worker(), third);
   CHECK(third.get("key", ReadLevel::NEAREST) == "value");
-  // The leader forgets what the copy lacks when it leaves the row.
+  // The leader forgets what the copy lacks when it leaves the replica set.
   pair.leader.copies().catchUp.fail(3, ALL, 0);
   pair.leader.install(3, 2, "1 2~");
   CHECK(isEmpty(pair.leader.copies().catchUp.peerBits(3).missed));

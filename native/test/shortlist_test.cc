@@ -90,7 +90,7 @@ TEST("every free region of a large pool is claimed once, whatever the hints say"
   }
 }
 
-TEST("a search for dead bytes reads 1,024 regions of any store, and each region has its turn") {
+TEST("a search for dead bytes reads 1,024 regions of any store, and reaches each region in turn") {
   for (const uint32_t count : {1'024u, 12'288u, 65'536u}) {
     constexpr uint32_t SEARCHES = 192;
     Tables tables(count);
@@ -159,7 +159,7 @@ TEST("a large store has room for an arrival at once after a mass delete") {
   CHECK(store.writer().makeFree(200, false));
 }
 
-TEST("the clock is written once for many inserts, though each is a chunk of its own") {
+TEST("the clock is written once for many inserts, though each is a time slice of its own") {
   check::World world(32 << 20, 50'000, 2);
   const Learner& learner = *world.memory->view().learner;
   uint32_t writes = 0;

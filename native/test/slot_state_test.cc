@@ -72,7 +72,7 @@ TEST("a copy that missed an epoch or is still joining does not count as in sync 
   CHECK(afterFailover(moment(SlotState::JOINING, OTHER), 0).state == SlotState::JOINING);
 }
 
-TEST("a copy whose row lost another copy counts as in sync for the next leader only if its own leader proved it") {
+TEST("a replica whose set lost another one counts as in sync for the next leader only if its own leader proved it") {
   SlotArrival smaller = arrival(OTHER);
   smaller.hasLostCopy = true;
   const SlotMoment unproven = afterInstall(moment(SlotState::REPLICA, OTHER), smaller);

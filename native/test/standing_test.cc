@@ -57,7 +57,7 @@ TEST("a node that was only away keeps its items") {
   }
 }
 
-TEST("a node in no row has left-overs until it has dropped them, and a new node has none") {
+TEST("a node in no replica set has left-overs until it has dropped them, and a new node has none") {
   Former node(2);
   install(node, 3, 2, "2");
   CHECK(node.worker().wholeSlots().leftOvers() == ALL);

@@ -232,7 +232,7 @@ TEST("appending works for every size of a value") {
   CHECK(world.append("key", std::string(256 * 1024, 'x')).status == Status::TOO_LARGE);
 }
 
-TEST("requests for a slot of another node are answered with MOVED") {
+TEST("requests for a slot of another node are refused with MOVED") {
   World world;
   CHECK(henge::install(*world.memory, replica_sets::epochOf(protocol::SLOTS, 7, 1, "2").installation()));
   const OperationResult result = world.set("key", "value");

@@ -120,7 +120,7 @@ TEST("a walk meets each entry of its slots once and by rank, at every stage of t
   CHECK(walksInGrowth > 10);
 }
 
-TEST("a scan returns all keys of a bucket that do not fit into one answer") {
+TEST("a scan returns all keys of a bucket that do not fit into one response") {
   World world(32 << 20);
   for (int i = 0; i < 50; i++) world.set("{tag}" + std::to_string(i) + std::string(30'000, 'x'), "v");
   const Scanned scanned = scanAll(world);

@@ -90,7 +90,7 @@ inline bool is(const Response& response, Status status, uint32_t id) {
   return response.status == static_cast<uint8_t>(status) && response.id == id;
 }
 
-// Splits an output into its answers, and fails if the last one is incomplete.
+// Splits an output into its responses, and fails if the last one is incomplete.
 inline std::vector<Response> parseResponses(std::string_view output) {
   std::vector<Response> all;
   while (!output.empty()) {
@@ -108,7 +108,7 @@ inline std::vector<Response> parseResponses(std::string_view output) {
   return all;
 }
 
-// Checks that there is only one answer, with this status and id, and returns its value.
+// Checks that there is only one response, with this status and id, and returns its value.
 inline std::string onlyOf(const std::vector<Response>& responses, Status status, uint32_t id) {
   CHECK(responses.size() == 1);
   CHECK(is(responses[0], status, id));
@@ -191,7 +191,7 @@ class Node {
   henge::Worker& worker() { return *worker_; }
   henge::Copies& copies() { return worker().copies(); }
   henge::Memory& memory() { return *memory_; }
-  // Installs an epoch with this row, such as "1 2 3".
+  // Installs an epoch with this replica set, such as "1 2 3".
   void install(uint32_t epoch, const std::string& replicaSet, bool isFounding = true) {
     const auto rf = static_cast<uint32_t>(replicaSet.size() + 1) / 2;
     const auto made = replica_sets::epochOf(henge::protocol::SLOTS, epoch, rf, replicaSet, isFounding);

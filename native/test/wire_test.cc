@@ -1,4 +1,5 @@
-// What the wire promises: the stages of a connection's life, answers in order, and bounds on everything that waits.
+// The guarantees of the wire: the stages of a connection's life, responses in order, and bounds on everything that
+// waits.
 #include "wire_support.h"
 
 using namespace wire;
@@ -28,7 +29,7 @@ TEST("a new connection may only send a short hello") {
   CHECK(node.flags == CLOSE);
 }
 
-TEST("frames after a hello wait until it is answered, and are then answered in order") {
+TEST("frames after a hello wait for its response, and then get theirs in order") {
   Node node;
   const int32_t connection = node.session().connect();
   const std::string input = hello() + set(2, "k", "v") + get(3, "k");
@@ -46,7 +47,7 @@ TEST("frames after a hello wait until it is answered, and are then answered in o
   CHECK(responses[1].value == "v");
 }
 
-TEST("a connection that sends too much before its hello is answered is closed") {
+TEST("a connection that sends too much before the response to its hello is closed") {
   Node node;
   const int32_t connection = node.session().connect();
   node.execute(connection, hello());
@@ -57,7 +58,7 @@ TEST("a connection that sends too much before its hello is answered is closed") 
   CHECK((node.flags & CLOSE) != 0);
 }
 
-TEST("requests get the same answers however their bytes are split") {
+TEST("requests get the same responses however their bytes are split") {
   std::string input;
   for (uint32_t id = 1; id <= 40; id++) {
     const std::string key = "k" + std::to_string(id % 7);
@@ -79,7 +80,7 @@ TEST("requests get the same answers however their bytes are split") {
   }
 }
 
-TEST("answers that do not fit are announced by MORE, and arrive completely and in order") {
+TEST("responses that do not fit are announced by MORE, and arrive completely and in order") {
   Node node;
   const int32_t connection = node.open();
   node.executeAll(connection, set(1, "k", std::string(60'000, 'v')));
@@ -94,7 +95,7 @@ TEST("answers that do not fit are announced by MORE, and arrive completely and i
   for (uint32_t i = 0; i < 50; i++) CHECK(is(responses[i], Status::OK, i + 1) && responses[i].value.size() == 60'000);
 }
 
-TEST("a connection that keeps sending while its answers are held back is closed with BUSY") {
+TEST("a connection that keeps sending while its responses are held back is closed with BUSY") {
   Node node;
   const int32_t connection = node.open();
   node.executeAll(connection, set(1, "k", std::string(60'000, 'v')));
@@ -125,7 +126,7 @@ TEST("a request that was held back beyond its deadline does not run") {
   CHECK(is(responses[3], Status::NOT_FOUND, 5) && is(responses[4], Status::OK, 6));
 }
 
-TEST("answers have an item's version and time to live only with WANT_META") {
+TEST("responses have an item's version and time to live only with WANT_META") {
   Node node;
   const int32_t connection = node.open();
   const std::vector<Response> responses =
@@ -137,7 +138,7 @@ TEST("answers have an item's version and time to live only with WANT_META") {
   CHECK(responses[2].extras.substr(0, 16) == responses[0].extras.substr(0, 16));
 }
 
-TEST("control frames beyond a connection's share are answered with BUSY") {
+TEST("control frames beyond a connection's share are refused with BUSY") {
   Node node;
   const int32_t connection = node.open();
   const int32_t other = node.open();
@@ -155,7 +156,7 @@ TEST("control frames beyond a connection's share are answered with BUSY") {
   CHECK(!node.session().hasControl());
 }
 
-TEST("an append to a large value uses as much of a chunk's budget as reading that value") {
+TEST("an append to a large value uses as much of a time slice's budget as reading that value") {
   Node node;
   const int32_t connection = node.open();
   node.executeAll(connection, set(1, "k", std::string(60'000, 'v')));
@@ -178,7 +179,7 @@ TEST("clients that send many control frames do not keep out new clients or other
   CHECK(node.execute(node.session().connect(), hello()).empty());
 }
 
-TEST("a step of a walk ends its turn, and the next one runs in the next round") {
+TEST("a step of a walk ends its quantum, and the next one runs in the next round") {
   Node node;
   const int32_t connection = node.open();
   std::string input;
@@ -190,7 +191,7 @@ TEST("a step of a walk ends its turn, and the next one runs in the next round") 
   CHECK(node.flags == 0);
 }
 
-TEST("a clear that can delete nothing now answers why") {
+TEST("a clear that can delete nothing now says why") {
   Node node;
   const int32_t client = node.open();
   node.ask(client, set(1, "k", "v"));
@@ -214,7 +215,7 @@ TEST("peers may use opcodes that clients may not") {
   CHECK(node.session().takeControl().at(0).node == 2);
 }
 
-TEST("a node proves once that it knows the secret, after its hello and before the answer to it") {
+TEST("a node proves once that it knows the secret, after its hello and before the response to it") {
   Node node;
   const int32_t connection = node.session().connect();
   const std::string proof = encode({AUTHENTICATE, 2, "", "", "proof"});

@@ -28,7 +28,7 @@ class Broker {
     size_t shardChannels = 0;
   };
 
-  // `commands` are checked ones (words.h). The job must run in the client's own turns.
+  // `commands` are checked ones (words.h). The job must run in the client's own quanta.
   virtual std::unique_ptr<ChannelJob> jobFor(Client& client, std::string commands) = 0;
   // As far as this worker knows them.
   virtual Counts counts() const = 0;

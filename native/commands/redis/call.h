@@ -1,4 +1,4 @@
-// A command of a Redis client at its entry: who sent it, on which node, and what is to happen.
+// A command of a Redis client at its forwarder: who sent it, on which node, and what is to happen.
 #pragma once
 
 #include <memory>

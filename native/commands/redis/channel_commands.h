@@ -1,4 +1,5 @@
-// The commands on channels at their entry: limits, rights, and their plans. server/sessions/redis_channels.h runs them.
+// The commands on channels at their forwarder: limits, rights, and their plans. server/sessions/redis_channels.h runs
+// them.
 #pragma once
 
 #include "call.h"

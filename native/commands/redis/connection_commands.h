@@ -1,4 +1,4 @@
-// The commands with which a client sets up its connection. The entry answers them.
+// The commands with which a client sets up its connection. The forwarder responds to them.
 #pragma once
 
 #include "call.h"

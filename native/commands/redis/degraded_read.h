@@ -1,4 +1,4 @@
-// A batch of one slot's reads whose leader has failed. The entry fetches the keys from the other copies, keeps the
+// A batch of one slot's reads whose leader has failed. The forwarder fetches the keys from the other copies, keeps the
 // newest version of each, and runs the tasks itself on these items. So every command works alike, and replicas need
 // only the GET that Henge's client sends them.
 //
@@ -14,7 +14,7 @@
 
 namespace henge::redis {
 
-// Whether replicas can answer a task's commands. The steps of WATCH, RENAME and COPY lead to writes, so they cannot.
+// Whether replicas can serve a task's commands. The steps of WATCH, RENAME and COPY lead to writes, so they cannot.
 bool isPlainRead(std::string_view commands);
 
 class DegradedRead {
@@ -44,7 +44,7 @@ class DegradedRead {
   uint32_t takeKey() { return taken_++; }
   std::string_view nameOf(uint32_t key) const { return keys_[key].item->first; }
   bool awaits(Question question) const;
-  // None: the copy could not answer.
+  // None: the copy could not serve the read.
   void hear(Question question, std::optional<Copy> copy);
 
  private:

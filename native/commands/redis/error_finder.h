@@ -1,7 +1,7 @@
 // Finds the errors among a connection's results, each with the name of its command.
 //
 // It sees results as they become replies, so it does not matter where a command ran or how often it was tried. The
-// result of EXEC does not name its commands, so the finder keeps the names of those that were answered with QUEUED.
+// result of EXEC does not name its commands, so the finder keeps the names of those that got the response QUEUED.
 #pragma once
 
 #include <functional>

@@ -176,7 +176,7 @@ void Group::give(Piece* piece, std::string_view given) {
 bool Group::assemble(Budget& budget) {
   Results results(&result);
   while (appendSlices(&result, &at_.copied, budget)) {
-    // Freeing thousands of results at the end would take several turns' time.
+    // Freeing thousands of results at the end would take several quanta.
     if (at_.member > 0) std::string().swap(members_[at_.member - 1].result);
     if (at_.member == members_.size()) return true;
     if (budget.isSpent()) return false;

@@ -11,7 +11,8 @@
 // The leader ends a batch at its first refusal, or when it has worked long enough. Tasks without an outcome did not
 // run.
 //
-// A job does long work in plan() and gather(), which stop when the turn's budget is spent and go on in the next turn.
+// A job does long work in plan() and gather(), which stop when the quantum's budget is spent and go on in the next
+// quantum.
 #pragma once
 
 #include <string>

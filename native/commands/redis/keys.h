@@ -14,7 +14,7 @@ namespace henge::redis {
 namespace CopyMode {
 constexpr char REPLACES = 1;  // an item of the other key is overwritten
 constexpr char MOVES = 2;     // the first key is deleted
-constexpr char RENAMES = 4;   // a missing key is an error, and a replacement is answered with OK
+constexpr char RENAMES = 4;   // a missing key is an error, and a replacement returns OK
 }  // namespace CopyMode
 
 // The result of RENAME, RENAMENX, COPY or MOVE.

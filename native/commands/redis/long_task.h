@@ -1,5 +1,6 @@
-// A task that is too much for one turn. It belongs to the connection that brought it, runs in that connection's turns,
-// and counts as its memory. It changes nothing before its commit, so it can be dropped or begun anew at any pause.
+// A task that is too much for one quantum. It belongs to the connection that brought it, runs in that connection's
+// quanta, and counts as its memory. It changes nothing before its commit, so it can be dropped or begun anew at any
+// pause.
 #pragma once
 
 #include <list>
@@ -27,7 +28,7 @@ struct Origin {
 };
 
 struct LongTask {
-  // Attempts with pauses. Other clients can change the keys in each pause, so further attempts get a long turn.
+  // Attempts with pauses. Other clients can change the keys in each pause, so further attempts get a long quantum.
   static constexpr uint32_t PAUSING_TRIES = 2;
   // Values and results above which only one task of a worker may grow at a time.
   static constexpr size_t SMALL_BYTES_MAX = 2 * 1024 * 1024;

@@ -31,7 +31,7 @@ class Epilogue {
   }
   void cancel() { isCancelled_ = true; }
 
-  // Runs the commands, and adds their results to the transaction's. False: it must go on in a later turn.
+  // Runs the commands, and adds their results to the transaction's. False: it must go on in a later quantum.
   bool run(Client& client, Node& node, std::string* result, Budget& budget) {
     if (!isCancelled_ && job_ == nullptr) job_ = node.broker.jobFor(client, std::exchange(commands_, {}));
     if (!hasRun_) {

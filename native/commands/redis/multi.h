@@ -22,7 +22,7 @@ void planUnwatch(Call& call);
 
 // Forgets the client's transaction and its watched keys.
 void endMulti(Client& client);
-// The answer to an EXEC that is refused itself.
+// The response to an EXEC that is refused itself.
 void discardBecause(Call& call, std::string_view refusal);
 
 }  // namespace henge::redis

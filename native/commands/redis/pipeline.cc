@@ -22,7 +22,7 @@ constexpr uint64_t ERRAND_NS = 4;
 constexpr size_t SHARED_BYTES_MAX = 16 * 1024;
 // Room for a pipeline of sixteen short commands, which saves growing the batch five times.
 constexpr size_t SHARED_BYTES_RESERVED = 1'000;
-// The ticket of a message whose answer nobody waits for. No command has this number.
+// The ticket of a message whose response nobody waits for. No command has this number.
 constexpr uint64_t UNISSUED_TICKET = uint64_t{1} << 61;
 constexpr std::string_view UNCONFIRMED = "ERR Too few replicas confirmed the write; the command may have been applied";
 
@@ -164,7 +164,7 @@ bool Pipeline::step(uint64_t number) {
   return true;
 }
 
-// True: a job has ended, or has more to do in the next turn.
+// True: a job has ended, or has more to do in the next quantum.
 bool Pipeline::stepJobs() {
   const bool hadGathering = !gathering_.empty();
   while (!gathering_.empty() && !budget_.isLow() && step(gathering_.front())) gathering_.erase(gathering_.begin());
@@ -444,7 +444,7 @@ void Pipeline::end(Errand& errand, bool hasRun, std::string results) {
   place.openTasks--;
   if (place.job != nullptr) {
     place.job->keep(errand.index, hasRun, std::move(results));
-    // pump() begins the next step, in a turn of this connection.
+    // pump() begins the next step, in a quantum of this connection.
     if (place.openTasks == 0 && !place.isBarrier) gathering_.push_back(errand.place);
     return weigh(place);
   }

@@ -13,11 +13,11 @@
 //   only reads, and was lost under way       repeated likewise
 //   writes, and was lost under way           repeated where that is safe (repeats.h); otherwise its error says so
 //   writes, and its client has gone          dropped if it waits for a leader (pipeline_failures.cc)
-//   only reads, and its leader has failed    answered from the other copies (degraded_read.h), in its slot's order
+//   only reads, and its leader has failed    served from the other copies (degraded_read.h), in its slot's order
 //   needs its leader, which has failed       not sent, and so repeated
 //
 // A PUBLISH runs when all earlier commands have taken effect, so a subscriber that it wakes finds their writes. It does
-// not wait for the answers to earlier messages, and later commands do not wait for it. The messages of a script come
+// not wait for the responses to earlier messages, and later commands do not wait for it. The messages of a script come
 // back with its results, and are published before any further reply.
 #pragma once
 
@@ -38,7 +38,7 @@ class Carrier {
   // batch's bytes.
   virtual Sent carry(Batch* batch, std::string* outcomes) = 0;
   // Begins a degraded read, and may take the batch's bytes. False: too few copies can be asked. Otherwise
-  // Pipeline::hear() gets its end, in which MOVED means that only the leader can answer.
+  // Pipeline::hear() gets its end, in which MOVED means that only the leader can serve it.
   virtual bool readCopies(Batch* batch) = 0;
   // Runs a PUBLISH or SPUBLISH (words.h). DONE: *result has its result. UNDER_WAY: Pipeline::hearCount() gets it later.
   // NO: it must wait until the connection is resumed.
@@ -72,7 +72,7 @@ class Pipeline {
   };
   static constexpr size_t TRACE_BYTES_MAX = 192;
 
-  // `budget` is that of whichever turn is running.
+  // `budget` is that of whichever quantum is running.
   Pipeline(Routes& routes, Budget& budget, WriteCounts& counts) : routes_(routes), budget_(budget), counts_(counts) {}
 
   bool isEmpty() const { return places_.empty(); }
@@ -101,14 +101,14 @@ class Pipeline {
   // Where a message for the client that comes now belongs among its replies. `version` is the client's latest.
   Position position(uint8_t version);
 
-  // Lets jobs go on, and sends the tasks that are due. True: there may be more to do at once, or in the next turn.
+  // Lets jobs go on, and sends the tasks that are due. True: there may be more to do at once, or in the next quantum.
   bool pump(Carrier& carrier, uint64_t nowMs);
   // After pump(): when it has something to repeat.
   uint64_t dueMs() const { return dueMs_; }
   // Takes the end of a batch. `status` is OK with outcomes, IN_DOUBT if it was lost, and else why it did not run.
   // It may take the memory of *spare, if the outcomes lie there (../buffers.h).
   void hear(uint64_t ticket, protocol::Status status, std::string_view outcomes, std::string* spare, uint64_t nowMs);
-  // The node of a batch under way has failed. True: the caller is to end the batch, so that other copies answer it.
+  // The node of a batch under way has failed. True: the caller is to end the batch, so that other copies serve it.
   bool recall(uint64_t ticket);
   // Whether a task waits because its leader has failed.
   bool isStranded() const { return stranded_ > 0; }
@@ -118,7 +118,7 @@ class Pipeline {
   void countUnfinished();
   // None of its further writes may run.
   bool isGivenUp() const { return presence_ == Presence::GIVEN_UP; }
-  // Takes the answer to a PUBLISH.
+  // Takes the response to a PUBLISH.
   void hearCount(uint64_t ticket, uint64_t count);
 
  private:
@@ -145,7 +145,7 @@ class Pipeline {
     State state = State::WAITING;
     Source source = Source::UNKNOWN;
     bool isDegraded = false;   // its last try
-    bool wasNotReady = false;  // the leader's answer to its last try
+    bool wasNotReady = false;  // the leader's response to its last try
     bool hadResponse = false;  // a batch that had it
     bool wasRecalled = false;
     bool isStranded = false;  // it has met a failed leader

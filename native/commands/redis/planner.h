@@ -1,5 +1,5 @@
-// Decides at the entry what becomes of a client's command: it checks name, arity and rights, queues the command within
-// MULTI, and otherwise makes its plan. Leaders trust the entry, so no command may reach them by another way.
+// Decides at the forwarder what becomes of a client's command: it checks name, arity and rights, queues the command
+// within MULTI, and otherwise makes its plan. Leaders trust the forwarder, so no command may reach them by another way.
 #pragma once
 
 #include "group.h"

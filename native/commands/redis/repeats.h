@@ -1,15 +1,15 @@
 // Repeats of writes that were lost with their leader (docs/internals/replication.md, rule 3).
 //
 // The first try may have run, and others may have written the key since. So a repeat changes only keys whose last write
-// was made before the first try. Another repeat was made at its own first try (store/usage/repeat_notes.h). The entry
-// joins a slot's lost tasks, which share their first try, and ends them with a guard:
+// was made before the first try. Another repeat was made at its own first try (store/usage/repeat_notes.h). The
+// forwarder joins a slot's lost tasks, which share their first try, and ends them with a guard:
 //
 //   .unless-newer VERSION   takes back the changes of keys that were written since then, and gives their number
 //
 // A later write may rest on the old value, as EXPIRE does, so the client then gets an error. It also does if the leader
 // is of a release without the guard, which refuses the whole task.
 //
-// The version is the entry's estimate of the first leader's clock. Only idempotent commands are repeated, so that a
+// The version is the forwarder's estimate of the first leader's clock. Only idempotent commands are repeated, so that a
 // wrong estimate cannot make anything count twice.
 #pragma once
 

@@ -13,7 +13,7 @@
 
 namespace henge::redis {
 
-// The largest result of a command or a transaction. It is in memory as a whole, on the leader and on the entry.
+// The largest result of a command or a transaction. It is in memory as a whole, on the leader and on the forwarder.
 constexpr size_t RESULT_BYTES_MAX = 64 * 1024 * 1024;
 
 // No error may begin with a word on which clients send a command again, such as TRYAGAIN, LOADING, READONLY,

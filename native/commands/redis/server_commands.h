@@ -1,4 +1,4 @@
-// The commands with which clients and tools look at the server. They describe the entry, as one standalone Redis.
+// The commands with which clients and tools look at the server. They describe the forwarder, as one standalone Redis.
 #pragma once
 
 #include "call.h"

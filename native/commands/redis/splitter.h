@@ -1,5 +1,5 @@
 // Cuts a command on many keys into pieces: commands of the same name, each with stored keys of one slot, and with at
-// most as many as one commit takes. A command may have a million keys, so this takes as many turns as it needs.
+// most as many as one commit takes. A command may have a million keys, so this takes as many quanta as it needs.
 #pragma once
 
 #include <functional>

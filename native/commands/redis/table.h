@@ -23,7 +23,7 @@ struct Command {
   uint8_t roles = 0;  // bits of protocol::UserRole, all of which a user needs
   Keys keys;
   void (*run)(Transaction&, const Words&, Results) = nullptr;  // on the leader
-  void (*plan)(Call&) = nullptr;                               // on the entry
+  void (*plan)(Call&) = nullptr;                               // on the forwarder
   Split split = Split::NONE;
   // Whether it reads only to report what it replaces. Any other write that follows a read rests on it, and so cannot
   // end a key's doubt (store/provisional.h).
@@ -37,7 +37,7 @@ struct Command {
   bool takes(size_t words) const {
     return arity < 0 ? words >= static_cast<size_t>(-arity) : words == static_cast<size_t>(arity);
   }
-  // One past the place of its last key.
+  // One past the position of its last key.
   size_t keysEnd(size_t words) const {
     return keys.first == 0 ? 0 : keys.last < 0 ? words : static_cast<size_t>(keys.last) + 1;
   }

@@ -16,14 +16,14 @@ namespace {
 
 using protocol::Status;
 
-// How often a transaction runs at once if other workers change its keys. Then the entry tries again after a pause.
+// How often a transaction runs at once if other workers change its keys. Then the forwarder tries again after a pause.
 constexpr uint32_t TRIES_MAX = 4;
-// A command with more words is a long task from the start: reading them takes much of a turn.
+// A command with more words is a long task from the start: reading them takes much of a quantum.
 constexpr size_t SHORT_WORDS_MAX = 16 * 1024;
 // Long tasks of one connection, above which further ones are BUSY. Only another node's connection has several.
 constexpr size_t LONG_TASKS_MAX = 1024;
 constexpr size_t LONG_TASKS_BYTES_MAX = 32 * 1024 * 1024;
-// Reading ahead stops after so many bytes: it scans values that the turn may not come to.
+// Reading ahead stops after so many bytes: it scans values that the quantum may not come to.
 constexpr size_t AHEAD_BYTES_MAX = 16 * 1024;
 // The words of SET KEY VALUE NX EX SECONDS.
 constexpr size_t OPERATION_WORDS_MAX = 6;
@@ -94,7 +94,7 @@ bool TaskRunner::goOn(LongTask& task) {
   }
   Attempt& attempt = *task.attempt;
   const bool hadRun = attempt.rest.empty() && !attempt.keys.isPaused();
-  // A commit cannot pause, so it does not begin at the end of a turn.
+  // A commit cannot pause, so it does not begin at the end of a quantum.
   // A script is the exception: a pause would let a hot key change under each of its attempts.
   if (!runCommands(attempt, task.words)) return false;
   if (!hadRun && attempt.keys.status() == Status::OK && !attempt.command->needsLua() && budget_.isSpent()) return false;
@@ -178,7 +178,7 @@ bool TaskRunner::readOperation(std::string_view commands, Operation* operation) 
   return !operation->key.empty() && operation->key.size() <= protocol::Limit::KEY_BYTES_MAX;
 }
 
-// `operation` is the prepared one, if the task is one. None: the task is too much for this turn, and has changed
+// `operation` is the prepared one, if the task is one. None: the task is too much for this quantum, and has changed
 // nothing.
 std::optional<Status> TaskRunner::runTask(uint16_t slot, std::string_view commands, Operation* operation) {
   if (isCrowded()) return Status::BUSY;

@@ -9,9 +9,9 @@
 //
 // Tasks that are one operation each (direct.h) are read ahead, so that the store prefetches their keys together.
 //
-// A task that spends the turn's budget is given up, which costs no more than that turn. If it was the first of its
-// batch, it becomes a long task (long_task.h) and is the only one of the batch to run. Otherwise the batch ends before
-// it.
+// A task that spends the quantum's budget is given up, which costs no more than that quantum. If it was the first of
+// its batch, it becomes a long task (long_task.h) and is the only one of the batch to run. Otherwise the batch ends
+// before it.
 #pragma once
 
 #include <array>
@@ -40,7 +40,7 @@ class TaskRunner final : private Askers {
     std::shared_ptr<const FetchedItems> fetched = nullptr;  // the tasks are degraded reads, and run on these items
   };
 
-  // `ran` counts the tasks that are answered at once, by kind, for the caller to time them.
+  // `ran` counts the tasks that finish at once, by kind, for the caller to time them.
   TaskRunner(Executor& executor, Budget& budget, KeySample& keySample, std::array<uint32_t, TIMED>& ran, Done done)
       : executor_(executor), worker_(executor.worker()), budget_(budget), keySample_(keySample), ran_(ran),
         done_(std::move(done)) {}
@@ -50,7 +50,7 @@ class TaskRunner final : private Askers {
 
   // False: the outcomes wait for replicas or for a long task, and `done` gets them later. An invalid task is REFUSED.
   bool run(const Batch& batch, std::string* outcomes);
-  // Works on a long task for the rest of the turn. True: it has ended, and `done` gets its outcome now or later.
+  // Works on a long task for the rest of the quantum. True: it has ended, and `done` gets its outcome now or later.
   bool goOn(LongTask& task);
   // Ends a long task with NOT_READY.
   void giveUp(LongTask& task);
@@ -99,7 +99,7 @@ class TaskRunner final : private Askers {
   // The batch that is running.
   uint8_t level_ = 0;
   const FetchedItems* fetched_ = nullptr;
-  Asker asker_;  // its requestId is the place of the task's status in the outcomes
+  Asker asker_;  // its requestId is the position of the task's status in the outcomes
   std::string* outcomes_ = nullptr;
   size_t resultsAt_ = 0;
   size_t writes_ = 0;  // that wait for replicas

@@ -3,8 +3,8 @@
 //
 // If the store refuses a read, the key looks absent, and the caller discards the task's results.
 //
-// A transaction holds no lock, so it may last for many turns (../budget.h). A command that loops over its words does so
-// with each(), which pauses it; the command is then called again, with the same words, and goes on where it was.
+// A transaction holds no lock, so it may last for many quanta (../budget.h). A command that loops over its words does
+// so with each(), which pauses it; the command is then called again, with the same words, and goes on where it was.
 #pragma once
 
 #include <deque>
@@ -117,14 +117,14 @@ class Transaction {
   // Returns as each() does.
   bool spareNewer(const Version& firstTry);
 
-  // Keeps a PUBLISH (words.h), which the entry runs after the commit.
+  // Keeps a PUBLISH (words.h), which the forwarder runs after the commit.
   void publish(std::string_view command);
   std::string_view messages() const { return messages_; }
 
   // False: the task takes too long, and its commands should stop.
   bool spend(uint64_t steps);
   void spendBytes(size_t bytes) { spend(bytes / 64); }
-  // Work that counts for the turn only, and not against STEPS_MAX.
+  // Work that counts for the quantum only, and not against STEPS_MAX.
   void spendCopied(size_t bytes) { budget_.spendBytes(bytes); }
   // Counts bytes that the task holds from now on.
   void grow(size_t bytes);

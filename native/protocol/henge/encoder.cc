@@ -18,7 +18,7 @@ struct Head {
   uint8_t encoding = protocol::Encoding::BYTES;
 };
 
-// Writes the header of an answer whose extras and value end at `end`, and returns the answer's length.
+// Writes the header of a response whose extras and value end at `end`, and returns the response's length.
 size_t finish(char* out, const Head& head, size_t extrasBytes, const char* end) {
   const auto bytes = static_cast<size_t>(end - out);
   char* at = store(out, static_cast<uint32_t>(bytes - LENGTH_BYTES));
@@ -40,9 +40,9 @@ char* storeMeta(char* at, const OperationResult& result) {
   return store(storeVersion(at, result.version), result.ttlMs);
 }
 
-// Whether the answer has metadata (version and ttl). It describes the item that was read or written. For a missing key
-// it has the last known version, so that a client that compares copies does not take an older value for the newest. For
-// a caller with a fill lease, that version is its token.
+// Whether the response has metadata (version and ttl). It describes the item that was read or written. For a missing
+// key it has the last known version, so that a client that compares copies does not take an older value for the newest.
+// For a caller with a fill lease, that version is its token.
 bool hasMeta(const Operation& operation, const OperationResult& result) {
   if (result.status == Status::NOT_FOUND && wantsLease(operation)) return result.ttlMs != 0;
   if ((operation.flags & Flag::WANT_META) == 0) return false;

@@ -1,7 +1,7 @@
-// Encodes answers of the binary protocol. Pure functions, which write into a buffer that has enough room.
+// Encodes responses of the binary protocol. Pure functions, which write into a buffer that has enough room.
 //
-// A GET's value is copied only once, by the store, into the answer's frame: valuePlace() says where, before the answer
-// is known, and encodeResponse() writes the rest around it.
+// A GET's value is copied only once, by the store, into the response's frame: valuePlace() says where, before the
+// response is known, and encodeResponse() writes the rest around it.
 #pragma once
 
 #include <cstddef>
@@ -17,30 +17,30 @@ namespace henge {
 
 constexpr size_t CURSOR_BYTES = 8;
 
-// Bytes before the keys in an answer to SCAN.
+// Bytes before the keys in a response to SCAN.
 constexpr size_t SCAN_OVERHEAD_BYTES = protocol::RESPONSE_HEADER_BYTES + CURSOR_BYTES;
 
-// Where Worker::execute puts the value of an answer that begins at `out`.
+// Where Worker::execute puts the value of a response that begins at `out`.
 char* valuePlace(char* out, const Operation& operation);
 
-// HOT: each of these writes one whole answer at `out` and returns its length. No allocation; copies no value.
+// HOT: each of these writes one whole response at `out` and returns its length. No allocation; copies no value.
 size_t encodeResponse(char* out, uint32_t id, const Operation& operation, const OperationResult& result);
 size_t encodeStatus(char* out, uint32_t id, protocol::Status status);
 
-// Appends an answer whose value is not in its place yet.
+// Appends a response whose value is not in its place yet.
 void appendResponse(std::string* to, uint32_t id, const Operation& operation, const OperationResult& result,
                     std::string_view value);
 
-// An answer with a sentence that tells a person what was wrong.
+// A response with a sentence that tells a person what was wrong.
 size_t encodeSentence(char* out, uint32_t id, protocol::Status status, std::string_view sentence);
 
 // Tells a peer that it does not lead the slot. `epoch` is this node's.
 size_t encodeStale(char* out, uint32_t id, uint32_t epoch);
 
-// Answers with a value that consists of records: an item's (QUERY), or uses of items (USED).
+// Responds with a value that consists of records: an item's (QUERY), or uses of items (USED).
 size_t encodeRecords(char* out, uint32_t id, protocol::Status status, std::string_view records);
 
-// Answers a step of SCAN, whose keys are at keysPlace(out) already: `keysBytes` bytes.
+// Responds to a step of SCAN, whose keys are at keysPlace(out) already: `keysBytes` bytes.
 inline char* keysPlace(char* out) { return out + SCAN_OVERHEAD_BYTES; }
 size_t encodeScan(char* out, uint32_t id, uint64_t next, size_t keysBytes);
 

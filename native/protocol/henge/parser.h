@@ -19,7 +19,7 @@ namespace henge {
 struct Gate {
   enum class Expects : uint8_t {
     HELLO,     // only HELLO
-    PROOF,     // only AUTHENTICATE: the HELLO was answered with a challenge
+    PROOF,     // only AUTHENTICATE: the response to the HELLO was a challenge
     REQUESTS,  // anything but HELLO and AUTHENTICATE
   };
   Expects expects = Expects::HELLO;
@@ -29,7 +29,7 @@ struct Gate {
 };
 
 struct Request {
-  // REFUSED and BROKEN are answered with the sentence.
+  // REFUSED and BROKEN get a response with the sentence.
   using Kind = protocol::RequestKind;
   Kind kind = Kind::BROKEN;
   uint16_t deadlineMs = 0;  // 0: none
@@ -55,7 +55,7 @@ bool parse(std::string_view bytes, const Gate& gate, Request* request, Operation
 // accepted `bytes` before.
 size_t missingBytes(std::string_view bytes);
 
-// The longest frame that a node with this limit of values takes, and the longest one before HELLO is answered.
+// The longest frame that a node with this limit of values takes, and the longest one before the response to HELLO.
 size_t frameBytesMax(uint32_t valueBytesMax);
 size_t helloFrameBytesMax();
 

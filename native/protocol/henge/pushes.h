@@ -18,7 +18,7 @@ struct MessageHead {
 // A message's frame up to its value.
 void appendMessageHead(std::string* to, const MessageHead& head);
 void appendGap(std::string* to);
-// The answer to LISTEN or UNLISTEN.
+// The response to LISTEN or UNLISTEN.
 void appendListened(std::string* to, uint32_t id, bool isInDoubt);
 
 }  // namespace henge

@@ -27,7 +27,7 @@ constexpr size_t TOPIC_KINDS = 5;
 
 enum class Gap : uint8_t {
   LOSS,     // a source that publishes has run without the sink. Older releases call every gap so
-  FAILURE,  // a source has failed, and nothing shows that it answered a publisher without the sink
+  FAILURE,  // a source has failed, and nothing shows that it responded to a publisher without the sink
 };
 
 // Whether messages were published at a source. Older releases tell only NEVER from the others.
@@ -50,7 +50,7 @@ struct FeedFrame {
     SHARD_MESSAGE,  // likewise
     COUNT,          // detail: TopicKind. Id, name
     SYNCED,         // detail and id of the SYNC. Number: Published. Origin: 1 if one of its siblings has not
-                    // answered. Value of the first one: Sources::unlistedPublishers()
+                    // responded. Value of the first one: Sources::unlistedPublishers()
     GAP,            // detail: Gap. The source itself may have missed messages
     BYE,            // no further message will be published at the source. Number: as in SYNCED
                     // From the sink: it has no clients or sinks left that rely on this feed

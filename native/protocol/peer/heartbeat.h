@@ -1,4 +1,4 @@
-// Encodes and parses heartbeats and their answers. src/protocol/spec.ts has the layout.
+// Encodes and parses heartbeats and their responses. src/protocol/spec.ts has the layout.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 
 namespace henge {
 
-// A heartbeat, or its answer.
+// A heartbeat, or its response.
 struct Heartbeat {
   static constexpr size_t EXTRAS_BYTES = 32;
   static constexpr size_t INCARNATION_BYTES = 16;
@@ -20,11 +20,11 @@ struct Heartbeat {
   uint64_t incarnation = 0;   // of the sender's memory
   uint64_t storeMs = 0;       // the sender's clocks
   uint64_t machineMs = 0;
-  uint64_t watermarkMs = 0;   // not in an answer: the receiver has applied every write that the sender made before
-  bool hasAllBefore = false;  // not in an answer: the receiver has applied the sender's writes of earlier epochs
-  bool isLacking = false;     // in an answer: some slot of the sender was not declared in sync, or is detached
-  bool readsWithheld = true;  // the sender can read withheld slots in an answer
-  std::string_view withheld;  // in an answer: a set of slots, or nothing
+  uint64_t watermarkMs = 0;   // not in a response: the receiver has applied every write that the sender made before
+  bool hasAllBefore = false;  // not in a response: the receiver has applied the sender's writes of earlier epochs
+  bool isLacking = false;     // in a response: some slot of the sender was not declared in sync, or is detached
+  bool readsWithheld = true;  // the sender can read withheld slots in a response
+  std::string_view withheld;  // in a response: a set of slots, or nothing
 };
 
 void appendHeartbeat(std::string* to, uint32_t id, const Heartbeat& beat);

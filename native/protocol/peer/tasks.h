@@ -1,7 +1,7 @@
-// The frames of forwarding connections, besides clients' requests and their answers.
+// The frames of forwarding connections, besides clients' requests and their responses.
 //
-//   TASKS      extras: u8 level of the writes; value: a batch (commands/redis/job.h). Answer's value: its outcomes
-//   farewell   an answer with id 0 and the hint FAREWELL: requests without an answer did not run, and none will
+//   TASKS      extras: u8 level of the writes; value: a batch (commands/redis/job.h). Response's value: its outcomes
+//   farewell   a response with id 0 and the hint FAREWELL: requests without a response did not run, and none will
 #pragma once
 
 #include <string>
@@ -19,7 +19,7 @@ void appendTasks(std::string* to, uint32_t id, uint8_t level, std::string_view b
 void appendOutcomes(std::string* to, uint32_t id, std::string* outcomes);
 // Appends a client's request under another id, with its checked flags and with what is left of its deadline.
 void appendRelayed(std::string* to, std::string_view frame, uint32_t id, uint8_t flags, uint16_t deadlineMs);
-// Appends the answer to such a request under the client's id.
+// Appends the response to such a request under the client's id.
 void appendRelayedResponse(std::string* to, std::string_view frame, uint32_t id);
 std::string farewellFrame();
 

@@ -1,5 +1,5 @@
 // A command that the parser gives in parts. Its words are copied as they arrive, into the form in which tasks and jobs
-// keep them (commands/redis/words.h). So no turn has to read or copy a million words.
+// keep them (commands/redis/words.h). So no quantum has to read or copy a million words.
 #pragma once
 
 #include "../../commands/redis/words.h"

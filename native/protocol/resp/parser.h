@@ -2,7 +2,7 @@
 // strings, and lines as people type them. Commands are the same in RESP2 and RESP3.
 //
 // The caller keeps the bytes of an incomplete command, and gives them again with those that follow. Progress remembers
-// how far they were checked, so a large command is not read anew for each chunk. A command that is too large is refused
+// how far they were checked, so a large command is not read anew for each read. A command that is too large is refused
 // at the length that shows it, and its long words are dropped as they come: the connection stays usable. A command
 // with many words and bytes is given in parts, which the caller collects (large_command.h).
 #pragma once
@@ -38,9 +38,9 @@ struct Parsed {
     PART,       // likewise, and the command goes on; its last part is a COMMAND
     LINE,       // a command too; *words point into *unquoted
     NOTHING,    // an empty command
-    TOO_LARGE,  // to be answered with the error; *words are as in PART, but one that was dropped has no data
+    TOO_LARGE,  // respond with the error; *words are as in PART, but one that was dropped has no data
     REST,       // further words of that command, likewise; it goes on while Progress::isDropping
-    BROKEN,     // to be answered with the error, and the connection closed
+    BROKEN,     // respond with the error, and close the connection
   };
   Kind kind = Kind::INCOMPLETE;
   size_t bytes = 0;  // that the caller must take off

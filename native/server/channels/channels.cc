@@ -13,7 +13,7 @@ constexpr uint64_t LOOK_MS = 40;
 // About the memory of a receipt, besides its message.
 constexpr size_t RECEIPT_BYTES = 128;
 
-// Tells this worker from all others, also from an earlier one at its place.
+// Tells this worker from all others, also from an earlier one with its worker index.
 uint64_t originOf(Worker& worker, uint64_t nowNs) {
   constexpr uint64_t ODD = 0x9e3779b97f4a7c15;
   return (worker.view().seed.first ^ nowNs * ODD) + uint64_t{worker.view().nodeNumber} * WORKER_INDEXES_MAX +
@@ -102,7 +102,7 @@ std::optional<uint64_t> Channels::count(Connection& client, Audience& audience, 
 }
 
 // Gives a MESSAGE or COUNT to this worker's subscribers, and to the sinks that have not got it another way. Returns the
-// number of subscriptions, unless sinks have to answer first. HOT: allocates only for a message that goes to a sink.
+// number of subscriptions, unless sinks have to respond first. HOT: allocates only for a message that goes to a sink.
 std::optional<uint64_t> Channels::route(From from, const Requester& requester, const FeedFrame& frame) {
   uint64_t reached = 0;
   if (frame.type == Type::COUNT) {
@@ -244,7 +244,7 @@ void Channels::respond(const Sync& sync) {
   const bool isInDoubt = sync.level == SyncLevel::TOPICS && sources_.relyOn(sync.reach, sync.version);
   if (requester.audience != nullptr) {
     subscribers_.confirm(requester.connection, sync.version);
-    // A client that moves to another node closes at this answer, and would miss a gap that comes later.
+    // A client that moves to another node closes at this response, and would miss a gap that comes later.
     const Subscriber* subscriber = subscribers_.find(requester.connection);
     return respondToClient(requester, {0, isInDoubt || (subscriber != nullptr && subscriber->isOverflowing)});
   }

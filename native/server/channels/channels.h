@@ -9,9 +9,9 @@
 //                        └─▶ sibling ─┬───────────────────────▶ its clients
 //                                     └─▶ sink of another node ▶ its clients
 //
-// Sinks acknowledge each message with the number of subscriptions that it has reached, and the publisher is answered
-// when all have. So counts are exact, a message that was answered is ahead of every later one, and publishers cannot
-// overrun a feed. A worker that never uses channels opens no feed.
+// Sinks acknowledge each message with the number of subscriptions that it has reached, and the publisher gets its
+// response when all have. So counts are exact, a message that was acknowledged is ahead of every later one, and
+// publishers cannot overrun a feed. A worker that never uses channels opens no feed.
 #pragma once
 
 #include <deque>
@@ -37,7 +37,7 @@ class Channels final : private Sources::Listener {
     CUT_OFF,  // this node reaches too few others, and has for Sources::SYNC_TIMEOUT_MS
   };
 
-  // `budget` is that of whichever turn is running.
+  // `budget` is that of whichever quantum is running.
   Channels(ConnectionTable& connections, Outboxes& outboxes, Worker& worker, Budget& budget, Clock clock);
 
   // ---- for clients ----
@@ -46,7 +46,7 @@ class Channels final : private Sources::Listener {
   // subscriptions of the cluster.
   Admission admit(Connection& client);
   // These two return the number of subscriptions, or nothing if Audience::respond() gives it later, with this ticket.
-  // Answers may come in any order. Subscribers get one worker's messages in the order of the calls.
+  // Responses may come in any order. Subscribers get one worker's messages in the order of the calls.
   std::optional<uint64_t> publish(Connection& client, Audience& audience, uint64_t ticket, Message message);
   std::optional<uint64_t> count(Connection& client, Audience& audience, uint64_t ticket, TopicKind kind,
                                 std::string_view name);
@@ -60,7 +60,7 @@ class Channels final : private Sources::Listener {
   void unsubscribeAll(Connection& client);
   // Calls Audience::respond() when the cluster knows of the client's earlier subscribe() and unsubscribe(), or after
   // Sources::SYNC_TIMEOUT_MS; never before it returns, and in the order of the calls. New subscriptions get their first
-  // message after the answer. Messages that were published before the call come before the answer.
+  // message after the response. Messages that were published before the call come before the response.
   void sync(Connection& client, Audience& audience, uint64_t ticket);
   // nullptr: the client has no subscription.
   const Subscriber* subscriberOf(const Connection& client) const { return subscribers_.find(client.number); }
@@ -92,7 +92,7 @@ class Channels final : private Sources::Listener {
   uint64_t published() const { return published_; }
 
  private:
-  // A client or a feed that waits for an answer.
+  // A client or a feed that waits for a response.
   struct Requester {
     int32_t connection;
     Audience* audience;  // nullptr: a feed
@@ -116,11 +116,11 @@ class Channels final : private Sources::Listener {
   // Where a message comes from, which decides where it goes.
   enum class From : uint8_t { CLIENT, SIBLING, NODE };
 
-  // Whether a sink without a feed may lack an answered message of this worker.
+  // Whether a sink without a feed may lack an acknowledged message of this worker.
   enum class Debt : uint8_t {
     NONE,
     UNTIL_CUT_OFF,  // the last message went to all sinks that are known to want it
-    OWED,           // it was answered without a lost sink
+    OWED,           // it was acknowledged without a lost sink
   };
 
   std::optional<uint64_t> route(From from, const Requester& requester, const FeedFrame& frame);

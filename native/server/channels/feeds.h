@@ -17,7 +17,7 @@ class Feeds {
  public:
   // An engine at rest wakes up twice a second, and then always pings.
   static constexpr uint64_t PING_MS = 400;
-  // A source answers publishers without a sink that has been silent for so long.
+  // A source responds to publishers without a sink that has been silent for so long.
   static constexpr uint64_t SINK_SILENCE_MS = 3'000;
   // The sink has given the feed up by then. Otherwise it could read a message after one that was published later.
   static constexpr uint64_t SOURCE_SILENCE_MS = 2'400;

@@ -11,7 +11,7 @@ namespace henge {
 
 struct Sink : FeedEnd {
   bool isSibling = false;
-  bool isSynced = false;  // its first SYNC was answered, so it relies on this feed
+  bool isSynced = false;  // its first SYNC got a response, so it relies on this feed
   bool hasBye = false;
   bool isLeaving = false;  // it has said BYE itself
   uint64_t lastReceipt = 0;

@@ -9,9 +9,9 @@
 //   - when a *doubt* ends, and every DOUBT_MS while it lasts. A doubt begins when a feed ends without BYE, or when a
 //     subscription is confirmed without some source. It ends when that source has caught up, or is no longer expected.
 //
-// A source answers a publisher only after its sinks have the message, so its death loses no answered message. A gap is
-// a Gap::LOSS only if the source turns out to be running and says Published::YES, if it stays expected for DOUBT_MS, or
-// if this worker is the one that has failed.
+// A source responds to a publisher only after its sinks have the message, so its death loses no acknowledged message. A
+// gap is a Gap::LOSS only if the source turns out to be running and says Published::YES, if it stays expected for
+// DOUBT_MS, or if this worker is the one that has failed.
 //
 // JavaScript opens the connections that takeDials() asks for (src/cluster/worker/feeds.ts).
 #pragma once
@@ -33,7 +33,7 @@ enum class SyncLevel : uint8_t {
   MEETING,  // and every worker there that needs messages has a feed from the publishers among them
 };
 
-// A source's id is a node's number, or this plus a sibling's place.
+// A source's id is a node's number, or this plus a sibling's worker index.
 constexpr uint32_t SIBLING = 0x10000;
 
 struct FeedDial {
@@ -93,11 +93,12 @@ class Sources {
   // The version of the next syncs that settle() sends.
   uint64_t version() const { return version_; }
   uint64_t sync(Reach reach, SyncLevel level);
-  // The version up to which these sources have answered, but for those that are not worth waiting for.
+  // The version up to which these sources have responded, but for those that are not worth waiting for.
   uint64_t synced(Reach reach, SyncLevel level) const;
   // Whether all publishers that have announced themselves have a feed here, or are not worth waiting for.
   bool hasMetPublishers() const;
-  // Subscriptions of this version are being confirmed. True: some source has not answered, and is in doubt from now on.
+  // Subscriptions of this version are being confirmed. True: some source has not responded, and is in doubt from now
+  // on.
   bool relyOn(Reach reach, uint64_t version);
   // Whether this node is present, and has feeds from so many members that they are a majority with it.
   bool isInMajority() const;
@@ -133,7 +134,7 @@ class Sources {
     uint64_t unsyncedSinceMs = 0;
     std::array<uint64_t, 2> asked = {};  // by SyncLevel
     std::array<uint64_t, 2> confirmed = {};
-    uint64_t doubtedVersion = 0;  // it is in doubt until it has answered this version; 0: it is not
+    uint64_t doubtedVersion = 0;  // it is in doubt until it has confirmed this version; 0: it is not
     uint64_t gapDueMs = 0;        // while it is in doubt, or has no feed
 
     bool mayPublish() const { return !hasLeft && !isOld; }

@@ -6,11 +6,11 @@ namespace henge {
 
 namespace {
 
-// Work of one delivery, besides its bytes. Writing to the sockets costs far more, and less for each message if a turn
-// has many.
+// Work of one delivery, besides its bytes. Writing to the sockets costs far more, and less for each message if a
+// quantum has many.
 constexpr uint64_t DELIVERY_NS = 10;
 constexpr size_t BYTES_PER_NS = 8;
-// A subscription's places in the two tables of its subscriber, and in the list of its topic.
+// A subscription's entries in the two tables of its subscriber, and in the list of its topic.
 constexpr size_t SUBSCRIPTION_BYTES = 128;
 
 // What one more subscription adds to the worker's memory. Only the first pays for the topic.

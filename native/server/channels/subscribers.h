@@ -36,8 +36,8 @@ struct ChannelResult {
   bool isInDoubt = false;  // of sync(): some source has not confirmed, so messages may be missing
 };
 
-// Speaks to the clients of one protocol. Its methods may be called in any connection's turn, also in the client's own,
-// and must not call Channels back.
+// Speaks to the clients of one protocol. Its methods may be called in any connection's quantum, also in the client's
+// own, and must not call Channels back.
 class Audience {
  public:
   // HOT: once for each message and subscription. The bytes that it queues must count in Connection::bytes().

@@ -6,7 +6,7 @@ namespace henge {
 
 namespace {
 
-// The topic itself, and its places in the tables of topics, of a subscriber and of a sink.
+// The topic itself, and its entries in the tables of topics, of a subscriber and of a sink.
 constexpr size_t TOPIC_BYTES = 320;
 // A pattern keeps a row of bits for each character.
 constexpr size_t PATTERN_BYTES_EACH = 48;

@@ -14,13 +14,13 @@ size_t Connection::bytes() const {
 void Connection::assertInvariants() const {
   const bool isBroken = state == State::BROKEN;
   assert((isBroken || (state == State::FEED) == isFeed()) && "only a feed speaks the protocol of feeds");
-  assert(((state != State::LINK && state != State::FORWARDING) || party == Party::LINK) && "answers come on links");
+  assert(((state != State::LINK && state != State::FORWARDING) || party == Party::LINK) && "responses come on links");
   assert((!isStranger() || !isOfNode()) && "a node is greeted or dialled");
   assert((redis == nullptr || ((state == State::OPEN || isBroken) && !isOfNode())) && "a Redis client has no HELLO");
   assert((!isRefusing() || gate.isForwarder) && "other connections are dismissed at once");
   assert((remote != Remote::LOST || redis != nullptr) && "only commands outlive a socket");
   assert((!isHeld || !unsent.isEmpty()) && "nothing but a writable socket releases a held connection");
-  assert((epochAwaited == 0 || !isLink()) && "answers wait for no epoch");
+  assert((epochAwaited == 0 || !isLink()) && "responses wait for no epoch");
   assert((!hasLargeTask || !longTasks.empty()) && "the large task is the first long one");
 }
 

@@ -1,14 +1,14 @@
 // Everything that a worker knows of one connection: its state, the received bytes that wait to be run (backlog), the
-// frames that wait to be sent besides the answers of its own chunks (outbox), and the bytes that its socket has not
-// taken yet.
+// frames that wait to be sent besides the responses of its own time slices (outbox), and the bytes that its socket has
+// not taken yet.
 //
 //   GREETING ──HELLO──▶ WAITING ──greet()──▶ OPEN        any state ──invalid bytes──▶ BROKEN
 //      │  └──HELLO of a node or user──▶ CHALLENGED ──AUTHENTICATE──▶ WAITING
-//      ├──linkUp()──▶ LINK: this worker opened the connection, and receives answers
+//      ├──linkUp()──▶ LINK: this worker opened the connection, and receives responses
 //      ├──forwardUp()──▶ FORWARDING: likewise, for the requests that it forwards
 //      └──feedUp()──▶ FEED: messages of channels. The other end of a feed gets there by greet()
 //
-// In WAITING frames may arrive, but none is run before JavaScript has answered the HELLO. In BROKEN all bytes are
+// In WAITING frames may arrive, but none is run before JavaScript has responded to the HELLO. In BROKEN all bytes are
 // dropped: the socket is about to be closed. A Redis client is OPEN from the start.
 //
 // That is the state of its protocol. Beside it, the engine knows who is at the other end, and how far each end has
@@ -64,7 +64,7 @@ struct Forwarding {
   Window window;
   // These two are for Redis clients too.
   size_t queuedBytes = 0;             // that wait in the forwarder's lanes
-  size_t responseBytes = 256 * 1024;  // expected of its next answer; a new client may ask for anything
+  size_t responseBytes = 256 * 1024;  // expected of its next response; a new client may ask for anything
 
   bool hasRoom() const { return requests < window.requestsMax() && bytes < Window::BYTES_MAX; }
 };
@@ -91,7 +91,7 @@ struct Connection {
   };
   enum class Service : uint8_t {
     SERVING,
-    REFUSING,   // a forwarder at a node that stops: its requests are answered with NOT_READY
+    REFUSING,   // a forwarder at a node that stops: its requests are refused with NOT_READY
     DISMISSED,  // the node stops: further bytes are dropped
     ENDING,     // to be closed when all was sent and the other end has closed
   };
@@ -104,7 +104,7 @@ struct Connection {
   enum class Input : uint8_t {
     READY,    // nothing: it may have complete requests
     DRAINED,  // it has no complete request
-    PAUSED,   // its last chunk ended with WAIT
+    PAUSED,   // its last time slice ended with WAIT
   };
   // The frames of Engine::publish() and publishSlots() that it has asked for.
   enum class Notices : uint8_t { NONE, TOPOLOGY, TOPOLOGY_AND_SLOTS };
@@ -127,9 +127,9 @@ struct Connection {
   // Received bytes: an incomplete frame, or frames that are held back. An idle connection keeps enough memory for cut
   // frames of ordinary traffic, and little for 10,000 connections.
   GrowingBuffer backlog{4096};
-  // Whole frames to be sent besides the answers of the connection's own chunks: requests on a link, and answers that
-  // waited for other nodes. Link::OUTSTANDING_BYTES_MAX and the limits of PendingTable bound them. A link fills this
-  // once or twice a chunk; a client only while its writes wait for copies.
+  // Whole frames to be sent besides the responses of the connection's own time slices: requests on a link, and
+  // responses that waited for other nodes. Link::OUTSTANDING_BYTES_MAX and the limits of PendingTable bound them. A
+  // link fills this once or twice a time slice; a client only while its writes wait for copies.
   GrowingBuffer outbox{256 * 1024};
   // The first `heldBytes` of the backlog are frames that wait since `heldSinceMs`. Their deadlines count from then.
   size_t heldBytes = 0;
@@ -140,19 +140,19 @@ struct Connection {
   std::unique_ptr<RedisState> redis;  // nullptr: it speaks Henge's protocol
   size_t prefixBytes = 0;              // that Watchers keeps for it
   size_t subscribedBytes = 0;          // that Channels keeps for it; 0: it has no subscription
-  uint16_t listens = 0;                // that wait for their answers
+  uint16_t listens = 0;                // that wait for their responses
   Publishing publishing;
   redis::LongTasks longTasks;
   bool hasLargeTask = false;  // its first long task is the one of this worker that may grow large
   size_t countedBytes = 0;    // its part of ConnectionTable::heldBytes()
 
-  // --- its socket, and its turns ---
+  // --- its socket, and its quanta ---
   Input input = Input::READY;
   Notices notices = Notices::NONE;
-  bool isHeld = false;      // further frames wait until the answers so far have been sent
+  bool isHeld = false;      // further frames wait until the responses so far have been sent
   bool isDue = false;       // in the engine's list of connections to run
   bool isResumed = false;   // in the table's list
-  bool isSlow = false;      // its last chunk took long
+  bool isSlow = false;      // its last time slice took long
   bool isReadable = true;   // the last isReadable that the outlet was given
   bool isWatched = false;   // the last isWritable that the outlet was given
   uint32_t epochAwaited = 0;
@@ -167,7 +167,7 @@ struct Connection {
 
   // All memory that it holds beyond that of an idle connection. Whatever it gets to keep must be added here.
   size_t bytes() const;
-  // Too slow for each chunk. The engine calls it once a second, and at the connection's end.
+  // Too slow for each time slice. The engine calls it once a second, and at the connection's end.
   void assertInvariants() const;
   void advance(Service next) { service = std::max(service, next); }
   void advance(Remote next) { remote = std::max(remote, next); }
@@ -184,7 +184,7 @@ struct Connection {
   bool isFinished() const { return remote != Remote::OPEN; }
   bool isPaused() const { return input == Input::PAUSED; }
   bool isWaiting() const { return isHeld || epochAwaited != 0; }
-  // Whether requests that it has sent are still to be run or answered.
+  // Whether requests that it has sent are still to be run or lack a response.
   bool isOwedResponses() const {
     const bool isForwarded = forwarding.isOn && (forwarding.requests > 0 || !outbox.isEmpty());
     return isDue || isHeld || isPaused() || isForwarded || (redis != nullptr && !redis->isIdle());

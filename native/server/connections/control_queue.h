@@ -8,7 +8,7 @@
 
 namespace henge {
 
-// A frame that JavaScript answers. Owns its bytes.
+// A frame that JavaScript responds to. Owns its bytes.
 struct ControlFrame {
   int32_t connection;
   uint16_t node;  // number of the node that sent it; 0: a client
@@ -21,7 +21,7 @@ struct ControlFrame {
 
 class ControlQueue {
  public:
-  // Frames of one connection that may wait; further ones are answered with BUSY. While FRAMES_MAX wait in all, each
+  // Frames of one connection that may wait; further ones are refused with BUSY. While FRAMES_MAX wait in all, each
   // client may have one, so that busy clients keep no others out.
   static constexpr size_t FRAMES_OF_ONE_MAX = 16;
   static constexpr size_t FRAMES_MAX = 1024;
@@ -38,8 +38,8 @@ class ControlQueue {
   bool hasRoomFor(const Connection& connection) const;
   void add(Connection& connection, ControlFrame frame);
   void forget(const Connection& connection);
-  // The frames that JavaScript is to answer next: all frames of nodes and of connections that are not greeted yet, and
-  // one of each client, so that clients with many of them wait longest. The others are left to the next call.
+  // The frames that JavaScript is to respond to next: all frames of nodes and of connections that are not greeted yet,
+  // and one of each client, so that clients with many of them wait longest. The others are left to the next call.
   std::vector<ControlFrame> take();
 
  private:

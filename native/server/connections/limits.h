@@ -14,7 +14,7 @@ constexpr uint32_t LOOK_TICKS = ticks(1'000);
 constexpr uint32_t HELLO_TICKS_MAX = ticks(5'000);
 // A connection that takes none of its bytes for this long is closed: the other end is gone or stuck.
 constexpr uint32_t BLOCKED_TICKS_MAX = ticks(30'000);
-// Time for the other end to read its last answer: closing a socket with unread bytes resets the connection.
+// Time for the other end to read its last response: closing a socket with unread bytes resets the connection.
 constexpr uint32_t LAST_WORDS_TICKS = ticks(1'000);
 // Time for a Redis client to read its last replies at a graceful stop. Many clients look at an idle connection only
 // when they need it, so the node cannot wait until they have closed it.

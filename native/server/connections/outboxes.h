@@ -29,7 +29,7 @@ class Outboxes final : public LinkOutlet, public Askers {
   void respond(const Asker& asker, const Operation& operation, const OperationResult& result,
                std::string_view value) override;
 
-  // Is told of each answer that had to wait.
+  // Is told of each response that had to wait.
   std::function<void(const Asker&, const Operation&, protocol::Status)> onResponse;
 
  private:

@@ -16,7 +16,7 @@ class RedisChannelJob;
 struct RedisState {
   RedisState(Routes& routes, Budget& budget, redis::WriteCounts& counts) : pipeline(routes, budget, counts) {}
 
-  // Every command so far has been answered.
+  // Every command so far has got its response.
   bool isIdle() const { return pipeline.isEmpty() && !hasReplies() && pushes.isEmpty() && !client.login; }
   bool hasReplies() const { return !result.empty() || !replies.isEmpty(); }
   bool accepts() const { return pipeline.accepts() && !client.login && !client.isClosing; }
@@ -37,7 +37,7 @@ struct RedisState {
   size_t encodedBytes = 0;
   uint8_t resultVersion = 0;
   redis::ErrorFinder errors;
-  GrowingBuffer replies{4096};  // that the chunk's output had no room for
+  GrowingBuffer replies{4096};  // that the time slice's output had no room for
   Pushes pushes;
   RedisChannelJob* channelJob = nullptr;  // that is running, in the pipeline
   bool hasOverflowed = false;             // it reads its messages too slowly, and is to be closed at once

@@ -51,7 +51,7 @@ bool overlaps(const std::vector<std::string>& prefixes, std::string_view cleared
   });
 }
 
-// A frame has the layout of an answer to SCAN, with a number for the cursor and events for the keys.
+// A frame has the layout of a response to SCAN, with a number for the cursor and events for the keys.
 void appendFrame(std::string* frames, uint64_t number, std::string_view events) {
   const size_t at = frames->size();
   frames->resize(at + SCAN_OVERHEAD_BYTES);

@@ -48,7 +48,7 @@ class Watchers {
   uint64_t nextOf(int32_t connection);
   bool hasLost(int32_t connection);
 
-  // Sends all new events, unless the pause since the last batch is not over. Many watchers take several turns.
+  // Sends all new events, unless the pause since the last batch is not over. Many watchers take several quanta.
   // `sharers`: how many objects of this class share the part of the worker's time that one may take.
   void tell(uint64_t nowNs, Budget& budget, const Send& send, uint64_t sharers = 1);
   // Some watchers have not got the present batch yet.

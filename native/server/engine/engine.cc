@@ -12,20 +12,20 @@ namespace {
 using Input = Connection::Input;
 using Remote = Connection::Remote;
 
-// Bytes that wait to be sent, or to be run, above which nothing more is read from a connection. A few answers, or one
+// Bytes that wait to be sent, or to be run, above which nothing more is read from a connection. A few responses, or one
 // large one, are normal.
 constexpr size_t WAITING_BYTES_PAUSE = 64 * 1024;
 // A Redis client that has taken no byte for this long is taken to be writing a whole pipeline before it reads.
 constexpr uint32_t STUCK_TICKS = ticks(200);
-// How often one connection runs in a row, as long as its socket takes all answers, before others get their turn.
+// How often one connection runs in a row, as long as its socket takes all responses, before others may run.
 constexpr int SLICES_MAX = 16;
 // The most rounds for which a subscriber's messages wait for further ones.
 constexpr uint64_t GATHERING_ROUNDS = 8;
 // Rounds after which a slow connection of another node goes before slow clients. It carries heartbeats and the requests
 // of many, so it cannot wait for thousands of them.
 constexpr uint64_t NODE_ROUNDS_MAX = 8;
-// The work of Redis clients in one round, besides the slow one. A connection is known to be slow only after its turn,
-// so a thousand that each send a long script would otherwise keep heartbeats waiting for seconds.
+// The work of Redis clients in one round, besides the slow one. A connection is known to be slow only after its
+// quantum, so a thousand that each send a long script would otherwise keep heartbeats waiting for seconds.
 constexpr uint64_t REDIS_ROUND_NS_MAX = 4'000'000;
 // Unsent bytes above which a connection loses events: about a second's events of a busy node.
 constexpr size_t UNSENT_EVENTS_BYTES_MAX = 1024 * 1024;
@@ -108,7 +108,7 @@ void Engine::finished(int32_t number) {
   if (!connection->isFinished() && connection->redis && !connection->redis->pipeline.isEmpty()) runLater(*connection);
   connection->advance(Remote::FINISHED);
   if (connection->isOwedResponses()) return watch(*connection);
-  // Requests that wait for answers on this link must fail at once.
+  // Requests that wait for responses on this link must fail at once.
   if (connection->isLink() || connection->unsent.isEmpty()) return drop(number);
   end(*connection, tick_ + BLOCKED_TICKS_MAX);
 }
@@ -200,7 +200,7 @@ void Engine::run(Connection& connection, std::string_view bytes) {
     if (wasPaused || connection.isPaused()) watch(connection);
     if (outcome.flags == 0) return;
     if ((outcome.flags & OutputFlag::CLOSE) != 0) {
-      // Requests that wait for answers on a link must fail at once.
+      // Requests that wait for responses on a link must fail at once.
       if (connection.isLink()) return hangUp(connection.number);
       // Many replies may stand before that to a QUIT.
       const bool isBehind = connection.redis != nullptr && !connection.unsent.isEmpty();
@@ -208,7 +208,7 @@ void Engine::run(Connection& connection, std::string_view bytes) {
     }
     if ((outcome.flags & OutputFlag::BEHIND) != 0) {
       hearOfEpoch(outcome.epochAhead, connection.node);
-      // On a link only answers name the epoch, and answers need not wait for it.
+      // On a link only responses name the epoch, and responses need not wait for it.
       if (!connection.isLink()) connection.epochAwaited = outcome.epochAhead;
       return watch(connection);
     }
@@ -221,7 +221,7 @@ void Engine::run(Connection& connection, std::string_view bytes) {
   runLater(connection);
 }
 
-// Notes each epoch once: until JavaScript has installed it, every answer on a link names it again.
+// Notes each epoch once: until JavaScript has installed it, every response on a link names it again.
 void Engine::hearOfEpoch(uint32_t epoch, uint16_t node) {
   const auto isSame = [&](const Ahead& ahead) { return ahead.epoch == epoch && ahead.node == node; };
   if (std::none_of(news_.ahead.begin(), news_.ahead.end(), isSame)) news_.ahead.push_back({epoch, node});
@@ -263,7 +263,7 @@ void Engine::takeBack(int32_t number, std::string_view bytes) {
   watch(*connection);
 }
 
-// HOT: once for each chunk. While nothing is queued, answers go straight from the engine's output to the socket.
+// HOT: once for each time slice. While nothing is queued, responses go straight from the engine's output to the socket.
 void Engine::write(Connection& connection, std::string_view bytes) {
   if (connection.remote == Remote::LOST) return;
   const size_t sent = connection.unsent.isEmpty() ? outlet_->write(connection.number, bytes) : 0;
@@ -277,8 +277,8 @@ void Engine::write(Connection& connection, Piece piece) {
   if (isFirst) writable(connection.number);
 }
 
-// Sends the frames that requests of other connections, or answers of other nodes, have caused. A write costs as much as
-// some hundred deliveries, so messages gather for a few rounds while a publisher or a feed has more to run.
+// Sends the frames that requests of other connections, or responses of other nodes, have caused. A write costs as much
+// as some hundred deliveries, so messages gather for a few rounds while a publisher or a feed has more to run.
 void Engine::sendOwed() {
   const auto bringsMessages = [this](int32_t number) {
     const Connection* due = connections_.find(number);
@@ -314,7 +314,7 @@ void Engine::keep(Connection& connection, Piece piece) {
 }
 
 // Tells the outlet whether to read from the connection, and whether it has bytes to send. A link is always read: if
-// both ends stopped reading until the other one reads, neither would go on. Its answers are few and small.
+// both ends stopped reading until the other one reads, neither would go on. Its responses are few and small.
 //
 // Redis never stops reading, and its blocking clients rely on that. So such a client's commands are read and kept, as
 // long as that leaves half of the connections' memory free. So are those of a client that waits for a failover, since
@@ -350,7 +350,7 @@ void Engine::end(Connection& connection, uint32_t atTick) {
 
 bool Engine::settle() {
   if (worker_.copies().slots.installedEpoch() != epoch_) releaseAwaiting();
-  // Before JavaScript's frames: no answer may follow a farewell.
+  // Before JavaScript's frames: no response may follow a farewell.
   sendOwed();
   for (const Said& said : std::exchange(said_, {})) {
     Connection* connection = connections_.find(said.connection);
@@ -373,7 +373,7 @@ bool Engine::settle() {
   if (isOverBudget()) shedConnections();
   if (areClientsDismissed_) leaveChannels();
   session_.channels().settle();
-  // The end of a link may have answered requests that waited for it.
+  // The end of a link may have completed requests that waited for it.
   sendOwed();
   session_.endPauses();
   tellWatchers();

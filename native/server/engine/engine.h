@@ -13,7 +13,7 @@
 // All memory has limits, and the connection that costs most is closed first. Among connections that have not said hello
 // that is the oldest. Among clients that do not read, or that begin large values and stop, it is the one that holds the
 // most memory compared with the bytes it moves. Connections with long requests take turns, one in each round, so that
-// other connections wait for at most one of them. A turn has one budget of work (commands/budget.h).
+// other connections wait for at most one of them. A quantum has one budget of work (commands/budget.h).
 #pragma once
 
 #include <array>
@@ -89,7 +89,7 @@ class Engine final : public Inlet {
 
   // ---- for the thread that has the sockets ----
 
-  // Adds a connection that another process opened. -1: there is no place for it, or clients were dismissed.
+  // Adds a connection that another process opened. -1: there is no room for it, or clients were dismissed.
   int32_t accept(Speaks speaks = Speaks::HENGE);
   void receive(int32_t connection, std::string_view bytes) override;
   void writable(int32_t connection) override;
@@ -98,7 +98,7 @@ class Engine final : public Inlet {
   void lost(int32_t connection) override;
   // Called every TICK_MS. At rest several calls may come together.
   void tick();
-  // No request has come since the last tick, and nobody waits for an answer.
+  // No request has come since the last tick, and nobody waits for a response.
   bool isAtRest() const {
     const bool hasServed = worker_.counters().requests != requestsAtTick_;
     return !hasServed && session_.waiting() == 0 && counts_.unsentBytes == 0 && !session_.forwarder().awaitsResponses();
@@ -117,14 +117,14 @@ class Engine final : public Inlet {
 
   // ---- for JavaScript ----
 
-  // Adds a connection that this node opened. -1: there is no place for it.
+  // Adds a connection that this node opened. -1: there is no room for it.
   int32_t dialled();
   bool linkUp(int32_t connection, uint16_t node, uint32_t features);
   // Accepts a connection's HELLO with `response`; frames that came after the HELLO run then. False: there are as many
   // clients as allowed.
   bool greet(int32_t connection, uint8_t role, uint16_t node, std::string response,
              std::shared_ptr<const Rights> rights = nullptr);
-  // Answers a Redis client's LOGIN. An empty `refusal`: the password is right.
+  // Responds to a Redis client's LOGIN. An empty `refusal`: the password is right.
   void login(int32_t connection, std::string_view refusal, std::shared_ptr<const Rights> rights);
   void respond(int32_t connection, std::string frame);
   void subscribe(int32_t connection, bool isToldOfSlots);
@@ -136,7 +136,7 @@ class Engine final : public Inlet {
   void finish(int32_t connection) { said_.push_back({connection, nullptr}); }
   void hangUp(int32_t connection) { hungUp_.push_back(connection); }
   // Runs no further requests of clients. Redis clients know no farewell: the commands that were read from them are run
-  // and answered, and then their connections end.
+  // and get their responses, and then their connections end.
   void dismissClients();
   // Sends a frame to clients that subscribed. All dismissed clients are closed when they have closed their ends.
   void sayFarewell(std::string frame);
@@ -198,7 +198,7 @@ class Engine final : public Inlet {
   uint64_t redisRoundNs_ = 0;
   bool wasRedisRoundFull_ = false;  // so new commands queue behind those that were put off
   bool hasRunSlow_ = false;      // a slow connection has run in this round
-  int32_t slowOfRound_ = -1;     // the slow connection whose turn it is; -1: the first one that comes
+  int32_t slowOfRound_ = -1;     // the slow connection that runs next; -1: the first one that comes
   int32_t slowOfNextRound_ = -1; // the slow connection that has waited longest
   uint64_t toldAtNs_ = 0;  // since when news wait for JavaScript; 0: there are none
   uint32_t tick_ = 1;

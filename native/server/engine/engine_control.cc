@@ -96,7 +96,7 @@ void Engine::dismissClients() {
   dismissedAtTick_ = tick_;
   for (Connection& connection : connections_) {
     if (connection.number < 0 || connection.isLink() || connection.isFeed() || connection.node != 0) continue;
-    // A forwarder is answered until the farewell: its node may be stopping too, and waiting for these answers.
+    // A forwarder is served until the farewell: its node may be stopping too, and waiting for these responses.
     connection.advance(connection.gate.isForwarder ? Service::REFUSING : Service::DISMISSED);
     if (connection.redis != nullptr) runLater(connection);
   }

@@ -1,5 +1,5 @@
-// The lock of an engine. Two threads share it: the I/O thread takes it for every chunk, and JavaScript now and then,
-// for microseconds.
+// The lock of an engine. Two threads share it: the I/O thread takes it for every time slice, and JavaScript now and
+// then, for microseconds.
 //
 // While the I/O thread waits for the lock, JavaScript runs with that thread's precedence (priority.h), so that it can
 // finish however busy the machine is. The kernel then hands the lock to the thread that waits: neither thread can keep

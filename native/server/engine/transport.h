@@ -14,7 +14,7 @@ enum class Speaks : uint8_t { HENGE, REDIS, FEED };
 // the engine's lock.
 class Inlet {
  public:
-  // HOT: once for each chunk. `bytes` is valid during the call only.
+  // HOT: once for each read. `bytes` is valid during the call only.
   virtual void receive(int32_t connection, std::string_view bytes) = 0;
   // The socket takes bytes again.
   virtual void writable(int32_t connection) = 0;

@@ -13,7 +13,7 @@ using protocol::Status;
 
 namespace {
 
-// The bytes of a request, and of its answer if that is like the client's recent ones.
+// The bytes of a request, and of its response if that is like the client's recent ones.
 size_t bytesOf(const Awaited& awaited, const Connection& client) {
   const bool hasSmallResponse = awaited.isWrite && !awaited.isBatch;
   return awaited.bytes + (hasSmallResponse ? 0 : client.forwarding.responseBytes);
@@ -164,7 +164,7 @@ bool Forwarder::hear(int32_t connection, const Reply& reply, std::string_view fr
   way->bytes -= awaited.bytes;
   if (awaited.isBatch && awaited.writes == 0) noteRoundTrip(*way, nowMs - std::min(nowMs, awaited.overdueMs), nowMs);
   const auto status = static_cast<Status>(reply.status);
-  // Requests begin in order. Earlier ones without an answer wait for replicas, or are long tasks, and delay nobody.
+  // Requests begin in order. Earlier ones without a response wait for replicas, or are long tasks, and delay nobody.
   for (; !way->ahead.empty() && static_cast<int32_t>(reply.id - way->ahead.front().id) >= 0; way->ahead.pop_front())
     way->aheadBytes -= way->ahead.front().cost;
   way->responseBytes = std::max(frame.size(), way->responseBytes - way->responseBytes / 16);
@@ -217,7 +217,7 @@ void Forwarder::fail(const Awaited& awaited, Status status) {
   if (std::string* outbox = end(awaited, sizeof frame)) outbox->append(frame, sizeof frame);
 }
 
-// Returns the outbox for the answer; nullptr: the client is gone.
+// Returns the outbox for the response; nullptr: the client is gone.
 std::string* Forwarder::end(const Awaited& awaited, size_t responseBytes) {
   relayed_--;
   Connection* client = connections_.find(awaited.client);

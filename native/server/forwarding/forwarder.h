@@ -2,14 +2,14 @@
 // clients, which pass as they are but for their ids, and batches of Redis clients' tasks. The other node runs them like
 // a client's and never passes them on.
 //
-// Links cannot do this work: their answers come in order, one OK covers many, and a full link makes replicas miss
+// Links cannot do this work: their responses come in order, one OK covers many, and a full link makes replicas miss
 // writes.
 //
-// All clients share a connection, and its answers come one after the other. So only a few megabytes of requests and
-// expected answers are ahead on it; further requests wait in their clients' lanes (lanes.h).
+// All clients share a connection, and its responses come one after the other. So only a few megabytes of requests and
+// expected responses are ahead on it; further requests wait in their clients' lanes (lanes.h).
 //
-// The forwarder repeats nothing. Every request ends once: with its answer, with NOT_READY if it certainly did not run,
-// or with IN_DOUBT. It also judges which nodes have failed (forwarder_health.cc).
+// The forwarder repeats nothing. Every request ends once: with its response, with NOT_READY if it certainly did not
+// run, or with IN_DOUBT. It also judges which nodes have failed (forwarder_health.cc).
 #pragma once
 
 #include <algorithm>
@@ -46,7 +46,7 @@ class Forwarder {
   // is lost is usually given up before.
   static constexpr uint64_t SILENCE_MARGIN_MS = 1'000;
   // A node has failed if it ignores a probe for so long, besides two round trips. That outlasts a retransmission by
-  // TCP, and the longest turn of a sound node.
+  // TCP, and the longest quantum of a sound node.
   static constexpr uint64_t SILENCE_MS = 500;
   // A watched node that sends nothing for so long gets a probe.
   static constexpr uint64_t PROBE_MS = 2'000;
@@ -54,13 +54,13 @@ class Forwarder {
   static constexpr size_t BYTES_MAX = 64 * 1024 * 1024;
   // Cost of the requests that the other node has not come to yet, above which further ones wait here.
   static constexpr size_t AHEAD_BYTES_MAX = 8 * 1024 * 1024;
-  // The least cost of a request, since any answer may be larger than expected. It allows 512 requests ahead.
+  // The least cost of a request, since any response may be larger than expected. It allows 512 requests ahead.
   static constexpr size_t COST_MIN = 16 * 1024;
 
   // The side of Redis clients. The client may be gone.
   struct Redis {
     std::function<void(int32_t client, uint64_t ticket, protocol::Status status, std::string_view outcomes)> tasksEnded;
-    // An empty frame: there is no answer.
+    // An empty frame: there is no response.
     std::function<void(int32_t client, uint64_t ticket, std::string_view frame)> fetchEnded;
     // As Pipeline::recall().
     std::function<bool(int32_t client, uint64_t ticket)> recall;
@@ -76,9 +76,9 @@ class Forwarder {
   void down(int32_t connection) { close(connection, protocol::Status::IN_DOUBT); }
   // Drops the waiting requests and the watch of a client that is gone.
   void forget(const Connection& client);
-  // Bytes have arrived, which may be only a part of an answer.
+  // Bytes have arrived, which may be only a part of a response.
   void noteBytes(int32_t connection, uint64_t nowMs);
-  // Takes an answer; `frame` is all of it. False: the connection is to be closed.
+  // Takes a response; `frame` is all of it. False: the connection is to be closed.
   bool hear(int32_t connection, const Reply& reply, std::string_view frame, uint64_t nowMs);
   // Called about every 100 ms.
   void tick(uint64_t nowMs);
@@ -92,7 +92,7 @@ class Forwarder {
   // The connections that are to be closed for their silence.
   std::vector<int32_t> silent(uint64_t nowMs) const;
 
-  // OK: the client gets its answer later. Otherwise the caller answers with this status.
+  // OK: the client gets its response later. Otherwise the caller responds with this status.
   protocol::Status relay(Connection& client, const Relayed& request, uint64_t nowMs);
   // False: it was not sent.
   bool sendTasks(int32_t client, const redis::Batch& batch, uint8_t level, uint64_t nowMs);
@@ -133,9 +133,9 @@ class Forwarder {
     uint64_t ignoredMs = 0;    // for which a probe has waited, and no byte has come
     uint64_t roundTripMs = 0;  // of the last probe or read
     std::unordered_map<uint32_t, Awaited> awaited;
-    std::deque<Ahead> ahead;  // requests after the last one that was answered
+    std::deque<Ahead> ahead;  // requests after the last one that got a response
     size_t aheadBytes = 0;
-    size_t responseBytes = 0;  // the largest of the recent answers
+    size_t responseBytes = 0;  // the largest of the recent responses
     Lanes lanes;
     std::unique_ptr<RelayedWatches> watches;  // nullptr until a client watches
     uint32_t watchId = 0;                     // of the WATCH that is under way

@@ -5,7 +5,7 @@
 //   its connection ends without a farewell                                     there is a new one
 //   tasks have found no connection to it for half a failover                   there is one
 //
-// A node that is only late, or whose answers trickle in, has not failed. Nor has one that has just joined or started.
+// A node that is only late, or whose responses trickle in, has not failed. Nor has one that has just joined or started.
 #include "forwarder.h"
 
 namespace henge {
@@ -16,13 +16,13 @@ namespace {
 
 // A longer time between two ticks is a pause of this process, and does not count against other nodes.
 constexpr uint64_t TICK_INTERVAL_MS_MAX = 200;
-// Batches may wait for replicas or be long tasks, so only an unanswered probe shows silence.
+// Batches may wait for replicas or be long tasks, so only a probe without a response shows silence.
 constexpr uint64_t BATCH_PROBE_MS = 50;
 // A probe waits behind a large request. The link is taken to carry 1 Mbit/s at least, for as long as heartbeats arrive.
 constexpr size_t UPLOAD_BYTES_PER_MS = 125;
 constexpr uint64_t UPLOAD_MS_MAX = 60'000;
 constexpr uint64_t HEARTBEAT_INTERVAL_MS_MAX = 1'000;
-// Tasks are repeated far more often. After a longer gap, a missing connection is a new case.
+// Tasks are repeated far more often. After a longer interval, a missing connection is a new case.
 constexpr uint64_t MISSED_INTERVAL_MS_MAX = 1'000;
 
 }  // namespace
@@ -71,7 +71,7 @@ void Forwarder::judge(Way& way, uint64_t passedMs, uint64_t nowMs) {
   recall(way);
 }
 
-// The time for which the node may be receiving a request, and so has nothing to answer.
+// The time for which the node may be receiving a request, and so has nothing to respond to.
 uint64_t Forwarder::uploadMs(const Way& way) const {
   const uint64_t heardAtMs = worker_.copies().peers.news(way.node).heardAtMs;
   if (heardAtMs == 0 || steadyMs(worker_.view()) > heardAtMs + HEARTBEAT_INTERVAL_MS_MAX + way.roundTripMs) return 0;
@@ -80,7 +80,7 @@ uint64_t Forwarder::uploadMs(const Way& way) const {
   return std::min<uint64_t>(bytes / UPLOAD_BYTES_PER_MS, UPLOAD_MS_MAX);
 }
 
-// Ends Redis clients' reads, whose late answers are then dropped, and their batches that were not sent yet.
+// Ends Redis clients' reads, whose late responses are then dropped, and their batches that were not sent yet.
 void Forwarder::recall(Way& way) {
   for (auto& [id, awaited] : way.awaited) {
     if (!awaited.isFetch && !(awaited.isBatch && redis_.recall(awaited.client, awaited.ticket))) continue;
@@ -94,7 +94,7 @@ void Forwarder::recall(Way& way) {
   }
 }
 
-// The answer to a probe shows that the node lives, and has begun all earlier requests.
+// The response to a probe shows that the node lives, and has begun all earlier requests.
 void Forwarder::sendProbe(Way& way, uint64_t nowMs) {
   if (way.awaited.count(way.probeId) == 0) way.probeId = sendOwn(way, protocol::Opcode::NOOP, {}, nowMs);
 }

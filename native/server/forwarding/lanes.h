@@ -1,7 +1,7 @@
 // The requests that wait for room on one forwarding connection. Each client has a lane, which keeps its order.
 //
 // Half of the bytes go to the lanes in turn, so that none starves. The other half goes to the lane that is expected to
-// cost least in all, so that a small request does not wait for one large answer to each of a thousand clients.
+// cost least in all, so that a small request does not wait for one large response to each of a thousand clients.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,7 @@
 
 namespace henge {
 
-// A forwarded request that has no answer yet.
+// A forwarded request that has no response yet.
 struct Awaited {
   int32_t client = -1;
   uint64_t ticket = 0;  // the request's id, or the batch's ticket
@@ -25,7 +25,7 @@ struct Awaited {
   bool hasDeadline = false;
   uint32_t requests = 0;  // of clients: one, or a batch's tasks
   uint32_t writes = 0;    // among them
-  bool isReport = false;  // of OPERATE: its answer may exceed the largest frame
+  bool isReport = false;  // of OPERATE: its response may exceed the largest frame
   bool hidesValue = false;
   bool isFetch = false;  // a GET for a degraded read, which otherwise counts as a batch
 };
@@ -33,7 +33,7 @@ struct Awaited {
 struct Queued {
   Awaited awaited;
   std::string bytes;
-  size_t cost = 0;  // its bytes, and those expected of its answer
+  size_t cost = 0;  // its bytes, and those expected of its response
 };
 
 class Lanes {
@@ -41,7 +41,7 @@ class Lanes {
   bool isEmpty() const { return lanes_.empty(); }
   bool has(int32_t client) const { return lanes_.count(client) != 0; }
   void add(Queued request);
-  // Takes the request whose turn it is. There must be one.
+  // Takes the request that is next. There must be one.
   Queued take();
   // After take(): what that request is expected to cost by now.
   void charge(size_t cost);

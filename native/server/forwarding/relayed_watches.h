@@ -4,9 +4,9 @@
 //   clients' WATCH ─▶ one WATCH with all their prefixes ─▶ target
 //   clients        ◀─ Watchers: filtered, numbered anew ◀─ its events and gaps
 //
-// A client's WATCH is answered by the answer to a WATCH that was sent after it. So the answer proves, as on a direct
-// connection, that the target runs and has the prefixes. The near cache's limit on stale values rests on that. One
-// WATCH is under way at a time, and answers all clients that asked before it.
+// A client's WATCH is completed by the response to a WATCH that was sent after it. So the response proves, as on a
+// direct connection, that the target runs and has the prefixes. The near cache's limit on stale values rests on that.
+// One WATCH is under way at a time, and serves all clients that asked before it.
 #pragma once
 
 #include <optional>
@@ -37,11 +37,11 @@ class RelayedWatches {
 
   // The value of the WATCH that is to be sent now, if any.
   std::optional<std::string_view> takeDue();
-  // Takes the target's answer to it, and returns the clients' requests that it answers.
+  // Takes the target's response to it, and returns the clients' requests that it completes.
   std::vector<Awaited> confirm(const Reply& reply);
   // Takes a pushed frame. False: it is not valid.
   bool hear(const Reply& reply);
-  // All requests without an answer, the oldest first.
+  // All requests without a response, the oldest first.
   std::vector<Awaited> takeOpen();
 
  private:

@@ -30,7 +30,7 @@ class ConnectionSharing {
   // Passes a connection to the worker at `workerIndex`. False: that worker did not get it, and the caller must serve
   // it. A descriptor of -1 only wakes the worker.
   bool pass(int descriptor, uint32_t workerIndex, Speaks speaks = Speaks::HENGE) const;
-  // Wakes workers, a bit for each place, so that they read events.
+  // Wakes workers, a bit for each worker index, so that they read events.
   void wake(uint32_t workers) const;
   // Takes the next connection that was passed to this worker; -1: there is none. LOST: the kernel has closed one,
   // because this process has no descriptor left.

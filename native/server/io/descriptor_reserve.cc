@@ -53,7 +53,7 @@ int countFreeDescriptors(int first, int end) {
   for (int size = 0; first < end; first += size) {
     size = std::min(BLOCK_MAX, end - first);
     for (int i = 0; i < size; i++) block[i] = {first + i, 0, 0};
-    // Without an answer they count as free: nobody is closed on a guess.
+    // Without a result they count as free: nobody is closed on a guess.
     const bool isKnown = poll(block, static_cast<nfds_t>(size), 0) >= 0;
     for (int i = 0; i < size; i++) count += !isKnown || (block[i].revents & POLLNVAL) != 0 ? 1 : 0;
   }

@@ -13,12 +13,12 @@ namespace henge {
 
 namespace {
 
-// Room for the decrypted bytes of a chunk: those of one read, and the beginning of a record that came before.
+// Room for the decrypted bytes of a time slice: those of one read, and the beginning of a record that came before.
 constexpr size_t PLAIN_BYTES = 96 * 1024;
 // Bytes that are encrypted at a time. Those that the socket does not take wait in this process's memory.
 constexpr size_t PART_BYTES = 64 * 1024;
-// More encrypted bytes than this wait only for a connection that keeps renewing its keys, which must be answered each
-// time, and does not read the answers.
+// More encrypted bytes than this wait only for a connection that keeps renewing its keys, which needs a response each
+// time, and does not read the responses.
 constexpr size_t UNSENT_BYTES_MAX = 4 * PART_BYTES;
 // A connection may send so much while its handshake makes a step: certificates, and the client's HELLO.
 constexpr size_t EARLY_BYTES_MAX = 64 * 1024;
@@ -93,7 +93,7 @@ void Encryption::goOn() {
   }
 }
 
-// Refuses a client that does not use TLS: answers its HELLO with a sentence, unencrypted.
+// Refuses a client that does not use TLS: responds to its HELLO with a sentence, unencrypted.
 void Encryption::refuse(Line& line, std::string_view hello) {
   if (engine_.session().connections().find(line.connection)->redis != nullptr) {
     sockets_.write(line.connection, "-ERR This port speaks TLS only: use rediss://, or the client's option tls\r\n");
@@ -108,7 +108,7 @@ void Encryption::refuse(Line& line, std::string_view hello) {
 }
 
 // Ends a broken connection. A client's is closed after its last bytes were sent, a link at once: requests wait for its
-// answers.
+// responses.
 void Encryption::breakOff(Line& line) {
   line.isOver = true;
   const bool isLink = line.stream != nullptr && line.stream->side() == TlsStream::Side::DIALLER;
@@ -157,7 +157,7 @@ void Encryption::takeBack(int32_t connection, std::string_view bytes) {
   engine_.takeBack(connection, bytes);
 }
 
-// HOT: once for each chunk.
+// HOT: once for each read.
 size_t Encryption::write(int32_t connection, std::string_view bytes) {
   Line* line = lines_.find(connection);
   if (line == nullptr) return sockets_.write(connection, bytes);

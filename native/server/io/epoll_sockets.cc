@@ -94,7 +94,7 @@ class EpollSockets final : public Sockets {
     if (bytes > 0) return inlet_->receive(connection, {input_.get(), static_cast<size_t>(bytes)});
     if (bytes == 0 && !isBroken) return inlet_->finished(connection);
     if (bytes < 0 && (errno == EAGAIN || errno == EINTR)) return;
-    // Nobody reads the answers of a broken connection, so requests of it that wait need not run.
+    // Nobody reads the responses of a broken connection, so requests of it that wait need not run.
     close(connection);
     inlet_->lost(connection);
   }

@@ -26,11 +26,11 @@ namespace henge {
 
 namespace {
 
-// Connections accepted in a row, before older ones have their turn.
+// Connections accepted in a row, before older ones are served.
 constexpr int ACCEPTS_MAX = 64;
 // Silence after which TCP probes the other end, which finds half-open connections.
 constexpr int KEEPALIVE_SECONDS = 60;
-// A peer that answers no probe for another minute is dead. The defaults of Linux take eleven minutes.
+// A peer that responds to no probe for another minute is dead. The defaults of Linux take eleven minutes.
 constexpr int PROBE_SECONDS = 10;
 constexpr int PROBES_MAX = 6;
 // The loop waits so long at rest, and then makes up the missed ticks together: waking up costs an idle node more than
@@ -295,7 +295,7 @@ void Loop::place(Newcomer newcomer) {
 }
 
 void Loop::acceptAll(Listener& listener) {
-  // Each listener gets one turn, so that clients of one port cannot keep nodes from the other.
+  // Each listener is served once, so that clients of one port cannot keep nodes from the other.
   for (int i = 0; i < ACCEPTS_MAX && (i == 0 || arrivals_ < DescriptorReserve::ARRIVALS_MAX); i++) {
     const int descriptor = accept4(listener.descriptor, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (descriptor < 0) {

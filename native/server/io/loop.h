@@ -1,10 +1,10 @@
 // Drives an engine on a thread of its own, the I/O thread. It works in rounds: it takes the bytes that have arrived,
-// lets the engine run them, sends the answers, and waits. Sockets (sockets.h) read and write the bytes. The loop does
+// lets the engine run them, sends the responses, and waits. Sockets (sockets.h) read and write the bytes. The loop does
 // the rest: listening, accepting, timers, and requests of other threads.
 //
 // The I/O thread alone reads, writes and closes the sockets. Other threads give it sockets by listen() and adopt(), and
-// call wake() after they have told the engine something. The thread holds the engine's lock while a chunk runs, and
-// never while it waits.
+// call wake() after they have told the engine something. The thread holds the engine's lock while a time slice runs,
+// and never while it waits.
 #pragma once
 
 #include <atomic>
@@ -61,7 +61,7 @@ class Loop {
   void stopListening();
   // Serves a connection of the engine by this socket. `stream`, if any, encrypts it.
   void adopt(int32_t connection, int descriptor, std::unique_ptr<TlsStream> stream);
-  // Opens a connection to the worker at `place`, for a feed. -1: it could not be opened.
+  // Opens a connection to the worker at `workerIndex`, for a feed. -1: it could not be opened.
   int32_t dialSibling(uint32_t workerIndex);
   // The IP address of the other end; empty: it has none, or the connection has ended.
   std::string addressOf(int32_t connection);

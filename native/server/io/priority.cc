@@ -13,8 +13,8 @@ namespace {
 constexpr uint64_t LOOK_NS = 100'000'000;
 // A real-time thread may use a quarter of a processor.
 constexpr uint64_t PART = 4;
-// An ordinary thread gets three times the share of another one, and is woken sooner because its turns are short. Before
-// 6.12, Linux ignores the length of turns.
+// An ordinary thread gets three times the share of another one, and is woken sooner because its time slices are short.
+// Before 6.12, Linux ignores the length of time slices.
 constexpr int NICENESS = -5;
 constexpr uint64_t QUANTUM_NS = 100'000;
 

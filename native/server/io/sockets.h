@@ -1,7 +1,7 @@
 // The sockets of an engine: they give it received bytes, and send its own. A loop (loop.h) drives them. There are two
 // kinds: by epoll (epoll_sockets.cc) and by io_uring (uring_sockets.cc).
 //
-// Only the loop's thread uses them. They take the engine's lock for every chunk, and never hold it while they wait.
+// Only the loop's thread uses them. They take the engine's lock for every read, and never hold it while they wait.
 #pragma once
 
 #include <sys/socket.h>

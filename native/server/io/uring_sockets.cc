@@ -1,4 +1,4 @@
-// Sockets by io_uring, for Linux 6.1 and later, unless it is forbidden. One system call sends all answers of a round
+// Sockets by io_uring, for Linux 6.1 and later, unless it is forbidden. One system call sends all responses of a round
 // and waits for the next one. Receives wait in the kernel, and complete with their bytes.
 //
 // This takes a fifth less CPU time per request than epoll with one request in flight, and a tenth less with 32. Epoll
@@ -31,13 +31,13 @@ namespace henge {
 
 namespace {
 
-// Larger answers are sent at once: to copy them would cost more than a system call.
+// Larger responses are sent at once: to copy them would cost more than a system call.
 constexpr size_t COLLECTED_BYTES_MAX = 16 * 1024;
 
 // Queued receives that a round starts: as many as there are buffers (uring.cc).
 constexpr size_t RECEIVES_MAX = 256;
 
-// A chunk that fills a receive buffer (uring.cc) may be the beginning of a long frame.
+// A read that fills a receive buffer (uring.cc) may be the beginning of a long frame.
 constexpr int LONG_READ_BYTES = 16 * 1024;
 // The most that is read at once of another node's long frame: a whole batch of items.
 constexpr size_t REST_BYTES_MAX = 256 * 1024;
@@ -131,8 +131,8 @@ class UringSockets final : public Sockets {
     return ready_;
   }
 
-  // Small answers are collected until the end of the round. If the socket did not take earlier bytes, they are sent at
-  // once instead, so that the engine knows how many were taken.
+  // Small responses are collected until the end of the round. If the socket did not take earlier bytes, they are sent
+  // at once instead, so that the engine knows how many were taken.
   size_t write(int32_t connection, std::string_view bytes) override {
     Socket* socket = sockets_.find(connection);
     if (socket == nullptr) return 0;
@@ -256,10 +256,10 @@ class UringSockets final : public Sockets {
     uring_.add(IORING_OP_POLL_ADD, descriptor, label).poll32_events = events;
   }
 
-  // Fetches from memory what the first request of each received chunk is about to read. Connections with one request in
+  // Fetches from memory what the first request of each received read is about to read. Connections with one request in
   // flight would otherwise wait for their items one after another.
   void fetchAhead() {
-    if (inlet_ != &engine_) return;  // the chunks are encrypted
+    if (inlet_ != &engine_) return;  // the reads are encrypted
     static const Gate anything{Gate::Expects::REQUESTS, true, SIZE_MAX};
     Operation operations[FETCHED_MAX];
     size_t count = 0;
@@ -303,7 +303,7 @@ class UringSockets final : public Sockets {
     }
   }
 
-  // HOT: once for each chunk.
+  // HOT: once for each read.
   void received(Socket& socket, const io_uring_cqe& done) {
     const int32_t connection = socket.connection;
     socket.isReceiving = false;

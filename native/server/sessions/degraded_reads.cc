@@ -17,7 +17,7 @@ uint64_t ticketOf(uint32_t number, DegradedRead::Question question) {
   return uint64_t{number} << 32 | (question.key * REPLICAS_MAX + question.rank);
 }
 
-// The entry counts the hit or miss when it runs the task, so the copies do not.
+// The forwarder counts the hit or miss when it runs the task, so the copies do not.
 Operation comparedGet(std::string_view key) {
   Operation get;
   get.opcode = protocol::Opcode::GET;
@@ -30,7 +30,7 @@ Operation comparedGet(std::string_view key) {
 }  // namespace
 
 bool DegradedReads::begin(redis::Batch* batch) {
-  // An entry that is cut off finds every leader silent, and does not hear of the epoch that replaces its own copies.
+  // A forwarder that is cut off finds every leader silent, and does not hear of the epoch that replaces its own copies.
   if (executor_.leader().isolation().mayBeReplaced()) return false;
   const ReadQuorum quorum(worker_.view(), load<uint16_t>(batch->bytes.data()), !routes_.hasFailed(batch->node));
   ReadQuorum::Ranks reachable = 0;

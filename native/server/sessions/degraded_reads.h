@@ -1,7 +1,7 @@
 // Fetches the keys of Redis clients' degraded reads (commands/redis/degraded_read.h), and runs their tasks.
 //
 // It asks this node's own copy first. If that is not enough it asks all other copies at once, so that one more silent
-// node costs no time. Requests go out, and tasks run, in the turns of the client's connection.
+// node costs no time. Requests go out, and tasks run, in the quanta of the client's connection.
 #pragma once
 
 #include "../../commands/redis/task_runner.h"
@@ -19,7 +19,7 @@ class DegradedReads {
   // Takes a batch of the running connection. False: too few copies can be asked.
   bool begin(redis::Batch* batch);
   // Works on the reads of the running connection, and tells its pipeline of their ends. True: one has ended, or there
-  // is more to do in the next turn.
+  // is more to do in the next quantum.
   bool goOn();
   // Takes the end of a Forwarder::fetch().
   void hear(RedisState& conversation, uint64_t ticket, std::string_view frame);

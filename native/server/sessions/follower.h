@@ -1,8 +1,8 @@
 // The replica's half of replication: runs the frames that leaders send on the connections they opened.
 //
-// Acknowledgements are cumulative. One OK with the id of the last write answers all writes that were applied since the
-// answer before. It is sent when the chunk ends, or before any other answer. A frame of an epoch that is not installed
-// here yet waits, and so do all frames behind it, until the epoch is installed.
+// Acknowledgements are cumulative. One OK with the id of the last write acknowledges all writes that were applied since
+// the response before. It is sent when the time slice ends, or before any other response. A frame of an epoch that is
+// not installed here yet waits, and so do all frames behind it, until the epoch is installed.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +29,7 @@ class Follower {
     restNsAfter_ = std::move(restNsAfter);
   }
 
-  // Runs one frame of another node, and writes the answer, if there is one now, at *out.
+  // Runs one frame of another node, and writes the response, if there is one now, at *out.
   // BEHIND: the frame's epoch is not installed here. HOT: runs once for each write; no allocation.
   // OUTDATED: the connection must end, so that the sender sends again what it still has (docs/internals/replication.md,
   // rule 16).
@@ -46,7 +46,7 @@ class Follower {
 
  private:
   Ran replicate(const Request& request, const Operation& operation, const Connection& peer, char** out);
-  // UNFINISHED: the frame must run again, after other connections had their turn.
+  // UNFINISHED: the frame must run again, after other connections have run.
   Ran items(const Request& request, std::string_view records, Connection& peer, char** out);
   Ran query(const Request& request, Operation* operation, uint16_t sender, char** out);
   Ran used(const Request& request, std::string_view uses, char** out);
@@ -65,7 +65,7 @@ class Follower {
   std::function<uint64_t()> busyNs_ = [] { return uint64_t{0}; };
   std::function<uint64_t(uint64_t)> restNsAfter_ = [](uint64_t) { return uint64_t{0}; };
   bool hasSlotNews_ = false;
-  uint32_t acknowledgedId_ = 0;  // id of the last applied write that was not answered yet; 0: none
+  uint32_t acknowledgedId_ = 0;  // id of the last applied write that was not acknowledged yet; 0: none
   uint32_t epochAhead_ = 0;
   std::string newer_;
 };

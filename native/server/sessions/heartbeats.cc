@@ -50,11 +50,11 @@ Lateness Heartbeats::pulse(bool* hasSent) {
   const uint64_t nowNs = clock_();
   const Heartbeat beat = own();
   for (auto& [connection, link] : outbound_) {
-    // On a full link the heartbeat waits behind data, whose answers show that the link lives.
+    // On a full link the heartbeat waits behind data, whose responses show that the link lives.
     const bool hasProgressed = std::exchange(link.responsesAtPulse, link.responses) != link.responses;
     if (hasProgressed && link.outstandingSinceNs) link.outstandingSinceNs = nowNs;
     const uint64_t outstandingNs = nowNs - link.outstandingSinceNs.value_or(nowNs);
-    // An epoch is announced at once, if the peer has not answered in it and no heartbeat is in flight.
+    // An epoch is announced at once, if the peer has not responded in it and no heartbeat is in flight.
     const bool isEpochNews = !link.outstandingSinceNs && link.last.epoch < beat.epoch;
     if (outstandingNs > LATE_NS) late.isAnyLate = true;
     if (outstandingNs > OUTSTANDING_MS_MAX * NANOSECONDS_PER_MS) {
@@ -148,7 +148,7 @@ bool Heartbeats::hear(int32_t connection, const Reply& reply) {
   const uint64_t sentAtNs = sent->atNs;
   underWay.erase(sent);
   leader_.endOwn(connection, reply.id);
-  // A refusal counts as no answer.
+  // A refusal counts as no response.
   if (const std::optional<Heartbeat> response = parseHeartbeatResponse(reply))
     noteResponse(found->second, *response, sentAtNs);
   return true;

@@ -1,12 +1,12 @@
-// Every half second, and when an epoch begins, each link carries a heartbeat, which is answered. JavaScript hears only
-// of those that bring news (src/cluster/worker/heartbeats.ts).
+// Every half second, and when an epoch begins, each link carries a heartbeat, which gets a response. JavaScript hears
+// only of those that bring news (src/cluster/worker/heartbeats.ts).
 //
 // The heartbeat tells the receiver
 // - that the sender lives;
 // - the watermark: "you have every write that I made before W" (docs/internals/replication.md, rule 12);
 // - whether it has all that the sender wrote in earlier epochs (docs/internals/replication.md, rule 12).
 //
-// The answer tells the sender
+// The response tells the sender
 // - that the link lives. A connection can be half open for minutes before TCP notices, and quorum writes would wait;
 // - the incarnation of the receiver's arena. A new incarnation needs a full resync (PeerStatus::meet);
 // - whether the receiver waits to be declared in sync;
@@ -17,7 +17,7 @@
 //
 // A worker whose JavaScript hangs must not pass for healthy. So heartbeats go out only in pulse(), which JavaScript
 // calls at each of its ticks. When the pulses stop, the connections that bring heartbeats are closed, at the time at
-// which their nodes would close them for want of answers.
+// which their nodes would close them for want of responses.
 #pragma once
 
 #include <map>
@@ -32,7 +32,7 @@
 namespace henge {
 
 struct Lateness {
-  bool isAnyLate = false;        // some answer is overdue
+  bool isAnyLate = false;        // some response is overdue
   std::vector<uint16_t> silent;  // nodes whose links are to be hung up
 };
 
@@ -41,7 +41,7 @@ struct HeardBeat {
   uint32_t epoch;
 };
 
-// The last answer on a link.
+// The last response on a link.
 struct BeatResponse {
   int32_t connection = -1;
   uint16_t node = 0;
@@ -80,14 +80,14 @@ class Heartbeats {
 
   // ---- for JavaScript ----
 
-  // From now on heartbeats are sent and answered, in the name of this incarnation of the arena.
+  // From now on it sends heartbeats and responds to them, in the name of this incarnation of the arena.
   void begin(uint64_t incarnation) { incarnation_ = incarnation; }
   // Sends the heartbeats that are due. *hasSent: frames wait in the outboxes.
   Lateness pulse(bool* hasSent);
   bool hasNews() const { return hasNews_; }
   // At most one entry for each connection, however long JavaScript was away.
   BeatNews takeNews();
-  // Clock offsets of the nodes that have answered on their present links.
+  // Clock offsets of the nodes that have responded on their present links.
   std::vector<ClockOffset> clockOffsets() const;
   LinkReading read(uint16_t node) const;
 
@@ -96,14 +96,14 @@ class Heartbeats {
   bool hasBegun() const { return incarnation_.has_value(); }
   void linkUp(int32_t connection, uint16_t node);
   void disconnect(int32_t connection);
-  // Of the link's last few heartbeats; 0: none was answered.
+  // Of the link's last few heartbeats; 0: none got a response.
   uint64_t shortestRoundTripNs(int32_t connection) const {
     const auto found = outbound_.find(connection);
     return found == outbound_.end() || !found->second.hasResponded ? 0 : found->second.clock.best().roundTripNs;
   }
-  // Takes a node's heartbeat, and answers it. False: it is malformed.
+  // Takes a node's heartbeat, and responds to it. False: it is malformed.
   bool receive(const Connection& connection, uint32_t id, std::string_view extras, std::string_view key);
-  // False: the reply is not for a heartbeat. HOT: once for each chunk of writes.
+  // False: the reply is not for a heartbeat. HOT: once for each batch of writes.
   bool hear(int32_t connection, const Reply& reply);
   // Called every TICK_MS. Returns the connections to close because JavaScript hangs.
   std::vector<int32_t> tick();

@@ -9,13 +9,13 @@ namespace henge {
 
 class HengeChannels final : private Audience {
  public:
-  // A client's LISTENs that may wait for their answers.
+  // A client's LISTENs that may wait for their responses.
   static constexpr size_t LISTENS_MAX = 1'024;
 
   HengeChannels(TimeSlice& slice, Channels& channels, Outboxes& outboxes, const View& view)
       : slice_(slice), channels_(channels), outboxes_(outboxes), view_(view) {}
 
-  // Runs a request of the chunk's connection. False: it must wait, and the chunk ends.
+  // Runs a request of the time slice's connection. False: it must wait, and the time slice ends.
   bool run(const Request& request, const Operation& operation, bool hasExpired);
 
  private:

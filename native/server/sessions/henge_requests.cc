@@ -40,7 +40,7 @@ size_t HengeRequests::run(std::string_view bytes) {
       isOther = kind != Request::Kind::OPERATION && kind != Request::Kind::REPLICATE;
     }
     if (count == 0) break;
-    // A message for many subscribers takes long. Short turns would cost each of them a system call for a few messages.
+    // A message for many subscribers takes long. Short quanta would cost each of them a system call for a few messages.
     const bool isMessage = requests_[0].kind == Request::Kind::CHANNEL;
     if (used > 0 && !isMessage && slice_.isSliceOver()) {
       slice_.flags |= OutputFlag::MORE;
@@ -98,7 +98,7 @@ size_t HengeRequests::runOperations(size_t count) {
   return count;
 }
 
-// With the time that the frame has waited for its turn.
+// With the time that the frame has waited to run.
 uint64_t HengeRequests::tookNs(size_t index) const {
   const Connection& connection = *slice_.connection;
   const uint64_t heldMs = frameEnds_[index] <= connection.heldBytes ? slice_.nowMs - connection.heldSinceMs : 0;
@@ -128,7 +128,7 @@ uint32_t HengeRequests::noteTogether(size_t count) {
   return executor_.noteTogether(operations_.data(), count, asker, &note_);
 }
 
-// None: the answer waits for other nodes. BUSY with the flag WAIT: the request has no answer, and is to run again.
+// None: the response waits for other nodes. BUSY with the flag WAIT: the request has no response, and is to run again.
 std::optional<Status> HengeRequests::runOperation(size_t index) {
   const Request& request = requests_[index];
   Operation& operation = operations_[index];
@@ -218,7 +218,7 @@ void HengeRequests::runTasks(const Request& request, std::string_view batch) {
   slice_.budget.spendStep();
 }
 
-// Runs a parsed frame of another node. False: it must wait for its epoch (BEHIND), or for the next turn (MORE).
+// Runs a parsed frame of another node. False: it must wait for its epoch (BEHIND), or for the next quantum (MORE).
 bool HengeRequests::runPeers(size_t index) {
   const Request& request = requests_[index];
   Operation& operation = operations_[index];
@@ -226,7 +226,7 @@ bool HengeRequests::runPeers(size_t index) {
     refuse(request, "Only numbered nodes may send this");
     return true;
   }
-  // Only items may exceed this node's own limit. The answers to other frames grow with them, and must fit the output.
+  // Only items may exceed this node's own limit. The responses to other frames grow with them, and must fit the output.
   const bool hasItems = operation.opcode == Opcode::REPLICATE || operation.opcode == Opcode::ITEMS;
   if (!hasItems && request.frameBytes > slice_.frameBytesMax) {
     breakOff(request.id, Status::PROTOCOL_ERROR, "Only a frame with items may be this long");
@@ -240,7 +240,8 @@ bool HengeRequests::runPeers(size_t index) {
   return ran != Follower::Ran::BEHIND && ran != Follower::Ran::UNFINISHED;
 }
 
-// Runs a parsed request that is not an operation on one key. False: it must wait for the next chunk, or for its epoch.
+// Runs a parsed request that is not an operation on one key. False: it must wait for the next time slice, or for its
+// epoch.
 bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
   const Request& request = requests_[index];
   const Operation& operation = operations_[index];
@@ -297,7 +298,7 @@ void HengeRequests::runWatch(const Request& request, std::string_view prefixes) 
   uint64_t next = 0;
   if (!watchers_.set(connection.number, prefixes, &next, connection.gate.isForwarder)) return refuse(request, TOO_MANY);
   connection.prefixBytes = prefixes.size();
-  // Other clients' answers can keep a forwarding connection too full for the frame that reports a loss.
+  // Other clients' responses can keep a forwarding connection too full for the frame that reports a loss.
   if (connection.gate.isForwarder && watchers_.hasLost(connection.number)) next++;
   slice_.out += encodeScan(slice_.out, request.id, next, 0);
 }

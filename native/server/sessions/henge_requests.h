@@ -51,9 +51,9 @@ class HengeRequests {
         logger_(parts.logger), backPressure_(parts.backPressure), follower_(worker_) {}
 
   Follower& follower() { return follower_; }
-  // Runs the complete frames at the beginning of `bytes` while the chunk may go on; returns their length.
+  // Runs the complete frames at the beginning of `bytes` while the time slice may go on; returns their length.
   size_t run(std::string_view bytes);
-  // Writes the connection's last answer, and marks it as broken.
+  // Writes the connection's last response, and marks it as broken.
   void breakOff(uint32_t requestId, protocol::Status status, std::string_view sentence);
 
  private:
@@ -104,7 +104,7 @@ class HengeRequests {
   std::array<Request, TimeSlice::BATCH> requests_;
   std::array<Operation, TimeSlice::BATCH> operations_;
   std::array<size_t, TimeSlice::BATCH> frameEnds_;  // the end of each frame in the bytes given to run()
-  std::array<std::optional<protocol::Status>, TimeSlice::BATCH> statuses_;  // of the operations that were answered here
+  std::array<std::optional<protocol::Status>, TimeSlice::BATCH> statuses_;  // of the operations that were served here
   Note note_;           // for other regions, of the operations
   uint32_t noted_ = 0;  // that have their bits here
 };

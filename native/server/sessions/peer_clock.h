@@ -1,8 +1,8 @@
 // Measures by heartbeats how far the clocks of another node are ahead of this node's.
 //
-// An answer carries the readings of its node's clocks. They were taken somewhere between the question and the answer's
-// arrival, most likely in the middle, so a short round trip leaves little room for error. Of the last few measurements
-// the one with the shortest round trip counts.
+// A response carries the readings of its node's clocks. They were taken somewhere between the question and the
+// response's arrival, most likely in the middle, so a short round trip leaves little room for error. Of the last few
+// measurements the one with the shortest round trip counts.
 //
 // Two clocks are compared. The machine's clock is what NTP or an operator sets; it may be wrong, and may jump. The
 // store's clock starts at it, never goes back, and follows it slowly; versions and expiry use this one. Items are sent

@@ -10,7 +10,7 @@ namespace {
 
 using redis::isWord;
 
-// The tickets of messages and counts are the places of their numbers in the result.
+// The tickets of messages and counts are the positions of their numbers in the result.
 constexpr uint64_t SYNC_TICKET = RedisChannels::JOB_TICKET / 2;
 // The work of adding or ending a subscription: some allocations, and a frame for each source.
 constexpr uint64_t SUBSCRIPTION_NS = 1'000;
@@ -195,7 +195,7 @@ void RedisChannelJob::sync() {
 bool RedisChannelJob::admit() {
   const Channels::Admission admission = channels_.admit(connection());
   if (admission != Channels::Admission::CUT_OFF) return admission == Channels::Admission::YES;
-  if (outstanding_ > 0) return false;  // answers write into the result
+  if (outstanding_ > 0) return false;  // responses write into the result
   result.resize(resultAt_);
   results().error(RedisChannels::CUT_OFF);
   step_ = Step::END;
@@ -256,7 +256,7 @@ void RedisChannelJob::hear(RedisState& conversation, uint64_t ticket, const Chan
   conversation.pipeline.noteEffect();
 }
 
-// Sets the number of the part at this place of the result.
+// Sets the number of the part at this position of the result.
 void RedisChannelJob::fillIn(size_t at, uint64_t number) { store(result.data() + at + 1, number); }
 
 }  // namespace henge

@@ -1,8 +1,8 @@
 // Runs a Redis client's commands on channels: one command, or all those of a transaction.
 //
-// A command may name a million channels, so the job works in steps of one channel, and pauses when the turn's budget is
-// spent. Messages and counts do not wait for each other: each leaves a number in the result, which its answer fills in.
-// A change of subscriptions ends when the cluster knows of it.
+// A command may name a million channels, so the job works in steps of one channel, and pauses when the quantum's budget
+// is spent. Messages and counts do not wait for each other: each leaves a number in the result, which its response
+// fills in. A change of subscriptions ends when the cluster knows of it.
 #pragma once
 
 #include "redis_channels.h"
@@ -17,7 +17,7 @@ class RedisChannelJob final : public redis::ChannelJob {
   bool gather(Budget& budget) override;
   bool isWaiting() const override { return isWaiting_; }
   size_t bytes() const override { return commands_.size() + result.size() + ends.size() * sizeof(size_t); }
-  // Takes an answer of the cluster.
+  // Takes a response of the cluster.
   void hear(RedisState& conversation, uint64_t ticket, const ChannelResult& response);
 
  private:

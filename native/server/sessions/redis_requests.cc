@@ -43,7 +43,7 @@ std::string traceOf(const redis::Words& words) {
   return trace;
 }
 
-// What the store's clock of another node shows at the beginning of this chunk.
+// What the store's clock of another node shows at the beginning of this time slice.
 uint64_t clockMsOf(Worker& worker, uint16_t node) {
   const uint64_t ownMs = worker.store().cachedNowMs();
   return ownMs + (ownMs - worker.copies().peers.inOwnTime(ownMs, node));
@@ -108,7 +108,7 @@ size_t RedisRequests::run(std::string_view bytes) {
   return conversation.client.isClosing ? bytes.size() : used;
 }
 
-// Sends the tasks that are due, and writes the replies that are ready. False: the chunk must end.
+// Sends the tasks that are due, and writes the replies that are ready. False: the time slice must end.
 bool RedisRequests::advance(RedisState& conversation) {
   if (slice_.connection->unsent.bytes() > Window::BYTES_MAX) slice_.flags |= OutputFlag::MORE;
   if (!conversation.isIdle() && slice_.budget.isLow()) slice_.flags |= OutputFlag::MORE;
@@ -327,7 +327,7 @@ void RedisRequests::planOperation(RedisState& conversation, size_t index) {
   slice_.budget.spendWords(words.size());
   redis::Task task;
   task.slot = parts_.routes.slotOfKey(words[1]);
-  // The pipeline looks for the slot's leader when it has all commands of the chunk.
+  // The pipeline looks for the slot's leader when it has all commands of the time slice.
   __builtin_prefetch(&worker_.view().slots[task.slot]);
   __builtin_prefetch(&worker_.view().replicaSet(task.slot));
   task.isWrite = isWrite(operations_[index].opcode);
@@ -355,7 +355,7 @@ void RedisRequests::plan(RedisState& conversation, const redis::Words& words, st
                                   std::exchange(client.login->password, {})});
 }
 
-// False: nothing has changed, and the command must be planned. HOT: no allocation, unless its answer must wait.
+// False: nothing has changed, and the command must be planned. HOT: no allocation, unless its response must wait.
 bool RedisRequests::publishDirectly(RedisState& conversation, const redis::Words& words) {
   redis::Client& client = conversation.client;
   redis::Pipeline& pipeline = conversation.pipeline;

@@ -4,8 +4,8 @@
 //                    └─▶ planner ─▶ Pipeline ─▶ this worker's TaskRunner, or the Forwarder ─▶ Pipeline ─┘
 //
 // The first way is taken while the connection waits for nothing, in batches of sixteen like Henge's own requests. When
-// outcomes arrive, the connection is resumed, and its next chunk writes the replies. redis_channels.h has the way of
-// messages, and degraded_reads.h that of reads whose leader has failed.
+// outcomes arrive, the connection is resumed, and its next time slice writes the replies. redis_channels.h has the way
+// of messages, and degraded_reads.h that of reads whose leader has failed.
 #pragma once
 
 #include <array>
@@ -49,7 +49,7 @@ class RedisRequests final : private redis::Carrier {
 
   void open(Connection& connection);
   void close(Connection& connection);
-  // Runs the complete commands at the beginning of `bytes` while the chunk may go on; returns their length.
+  // Runs the complete commands at the beginning of `bytes` while the time slice may go on; returns their length.
   size_t run(std::string_view bytes);
   // Takes the end of a batch that had to wait, as Pipeline::hear() does.
   void hear(int32_t connection, uint64_t ticket, protocol::Status status, std::string_view outcomes,
@@ -59,7 +59,7 @@ class RedisRequests final : private redis::Carrier {
   bool recall(int32_t connection, uint64_t ticket);
   const redis::WriteCounts& writeCounts() const { return writeCounts_; }
   uint64_t degradedReads() const { return parts_.runner.degradedReads(); }
-  // Takes JavaScript's answer to a login. An empty `refusal`: the password is right.
+  // Takes JavaScript's response to a login. An empty `refusal`: the password is right.
   void endLogin(Connection& connection, std::string_view refusal, std::shared_ptr<const Rights> rights);
   // Gives the connection a last reply, after those that it is owed.
   void refuse(Connection& connection, std::string_view error);

@@ -1,5 +1,5 @@
 // Writes the lines about clients' requests (store/usage/request_log.h). A request's duration runs from the read of its
-// bytes until its answer is ready. No line has a value.
+// bytes until its response is ready. No line has a value.
 #pragma once
 
 #include <functional>

@@ -234,7 +234,7 @@ void Session::runLongTask() {
   redis::LongTask& task = connection.longTasks.front();
   const bool hasEnded = connection.isRefusing() || (mayGrow(connection) && runner_.goOn(task));
   if (connection.isRefusing()) runner_.giveUp(task);
-  // Even a turn that only waits is a slow one, so that it comes once a round.
+  // Even a quantum that only waits is a slow one, so that it comes once a round.
   if (!slice_.budget.isLow()) slice_.budget.spendStep();
   if (!hasEnded && !mayGrow(connection)) task.putAside();
   if (!hasEnded) return;
@@ -275,7 +275,7 @@ std::string_view Session::runBacklog(std::string_view input) {
   return input;
 }
 
-// Takes in the answers at the beginning of `bytes`, which came on a link or a forwarding connection; returns their
+// Takes in the responses at the beginning of `bytes`, which came on a link or a forwarding connection; returns their
 // length.
 size_t Session::runReplies(std::string_view bytes) {
   Connection& connection = *slice_.connection;
@@ -318,7 +318,7 @@ size_t Session::runFeed(std::string_view bytes) {
   return used;
 }
 
-// Keeps the rest of a chunk in the backlog: an incomplete frame, or frames that must wait.
+// Keeps the rest of a read in the backlog: an incomplete frame, or frames that must wait.
 void Session::keep(std::string_view rest) {
   GrowingBuffer& backlog = slice_.connection->backlog;
   if (slice_.connection->state != State::BROKEN) refuseExcess(backlog.size() + rest.size());

@@ -1,16 +1,16 @@
-// Runs the received bytes of a worker's connections, by the protocol that each one speaks. A chunk of bytes goes in,
-// and answers come out, in the order of the requests.
+// Runs the received bytes of a worker's connections, by the protocol that each one speaks. A block of bytes goes in,
+// and responses come out, in the order of the requests.
 //
 //   bytes ─┬─▶ HengeRequests ─▶ Executor ─▶ output
 //          │                        └─▶ Leader ─▶ outboxes of links
 //          ├─▶ RedisRequests ─▶ Executor, TaskRunner or Forwarder ─▶ output
-//          ├─▶ a forwarding connection's answers ─▶ Forwarder ─▶ outboxes of clients, or RedisRequests
+//          ├─▶ a forwarding connection's responses ─▶ Forwarder ─▶ outboxes of clients, or RedisRequests
 //          ├─▶ a feed's frames ─▶ Channels ─▶ outboxes of subscribers and of other feeds
-//          └─▶ a link's answers ─▶ Leader ─▶ Executor ─▶ outboxes of the clients that wait for them
+//          └─▶ a link's responses ─▶ Leader ─▶ Executor ─▶ outboxes of the clients that wait for them
 //
 // It has no socket, no event loop and no clock of its own: the same code runs in the addon, in tests and in the fuzzer.
-// A chunk ends early, with MORE, when the output has no room for the largest answer, or when the turn's budget is
-// used up. A task that needs several turns gets what the connection's requests leave of each.
+// A time slice ends early, with MORE, when the output has no room for the largest response, or when the quantum's
+// budget is used up. A task that needs several quanta gets what the connection's requests leave of each.
 #pragma once
 
 #include <cstdint>
@@ -34,11 +34,11 @@ struct Outcome {
 
 class Session {
  public:
-  // Room in the output for small answers, besides the largest one.
+  // Room in the output for small responses, besides the largest one.
   static constexpr size_t RESPONSES_BYTES = 256 * 1024;
-  // Room in the output for a chunk's last acknowledgement, and for the sentence with which a connection is closed.
+  // Room in the output for a time slice's last acknowledgement, and for the sentence with which a connection is closed.
   static constexpr size_t LAST_WORDS_BYTES = 2 * protocol::RESPONSE_HEADER_BYTES + sizeof(Sentence::text);
-  // Bytes that a connection may send after its HELLO and before the answer to it: some chunks of a socket.
+  // Bytes that a connection may send after its HELLO and before the response to it: some reads of a socket.
   static constexpr size_t WAITING_BYTES_MAX = 256 * 1024;
   // Bytes that may arrive while a connection's frames wait. A paused socket delivers only what was under way.
   static constexpr size_t HELD_BYTES_MAX = 4 * 1024 * 1024;
@@ -57,8 +57,8 @@ class Session {
   // Accepts the connection's HELLO. `node` is a peer's number, if it gave one. `rights` are a user's; nullptr:
   // everything is allowed. To run frames that came after the HELLO, call execute() without bytes.
   void greet(int32_t connection, uint8_t role, uint16_t node = 0, std::shared_ptr<const Rights> rights = nullptr);
-  // Forgets the connection, its backlog and its control frames. If it was a link, clients that waited for its answers
-  // may have to be answered: see sendOwed().
+  // Forgets the connection, its backlog and its control frames. If it was a link, clients that waited for its responses
+  // may be owed a response: see sendOwed().
   void disconnect(int32_t connection);
 
   // Makes a connection that this worker opened, and that the other node has accepted, the link to that node. False:
@@ -105,20 +105,20 @@ class Session {
   size_t outputBytesMin() const { return RESPONSES_BYTES + slice_.frameBytesMax + LAST_WORDS_BYTES; }
 
   // Takes `input` as the connection's next bytes, and runs every complete frame. The connection must exist.
-  // HOT: 16 operations at a time; allocates only to keep an incomplete frame at the end of the chunk.
+  // HOT: 16 operations at a time; allocates only to keep an incomplete frame at the end of the bytes.
   Outcome execute(int32_t connection, std::string_view input, Output output);
-  // Keeps bytes of a connection whose turn it is not. The next execute() runs them.
+  // Keeps bytes of a connection that may not run now. The next execute() runs them.
   void hold(int32_t connection, std::string_view input);
-  // Notes that the answers of the last execute() were sent. Returns the nanoseconds since execute() began.
+  // Notes that the responses of the last execute() were sent. Returns the nanoseconds since execute() began.
   uint64_t sent();
 
   std::vector<ControlFrame> takeControl() { return control_.take(); }
   bool hasControl() const { return !control_.isEmpty(); }
-  // Whether JavaScript has control frames, answers of other nodes or news of heartbeats to take.
+  // Whether JavaScript has control frames, responses of other nodes or news of heartbeats to take.
   bool hasNews() const { return hasControl() || leader().hasReplies() || heartbeats_.hasNews(); }
 
-  // Calls send(connection, frames) for every connection that is sent frames besides the answers of its own chunks.
-  // `mayGather` is as in Outboxes::take().
+  // Calls send(connection, frames) for every connection that is sent frames besides the responses of its own time
+  // slices. `mayGather` is as in Outboxes::take().
   void sendOwed(const std::function<void(int32_t, std::string_view)>& send, bool mayGather = false);
 
   // Resumes the clients that have waited for their share of the replicas.
@@ -126,7 +126,7 @@ class Session {
     if (!backPressure_.isIdle()) backPressure_.release(slice_.clock() / NANOSECONDS_PER_MS);
   }
 
-  // Gives watchers their events, in a turn of their own.
+  // Gives watchers their events, in a quantum of their own.
   void tellWatchers(const Watchers::Send& send);
 
   // Called about every 100 ms: does the store's background work, and ends requests that have waited too long.

@@ -2,8 +2,8 @@
 // pace of a rebalance (stream_pace.h), whatever the cause: batches, other requests, other processes or a CPU limit.
 //
 // The I/O thread works in rounds. It is *awake* while it runs, or waits for a processor or a lock. A request waits for
-// the awake time of the round that answers it. If the thread did not sleep before that round, the request came during
-// the round before, and waited for half of that one too, on average.
+// the awake time of the round that responds to it. If the thread did not sleep before that round, the request came
+// during the round before, and waited for half of that one too, on average.
 //
 // Waits are poured into a leaky bucket, which drains by an allowance. Requests are *late* until it is empty.
 // So streams go at full speed for just as much of the time as keeps the mean wait within the allowance.

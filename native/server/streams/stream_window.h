@@ -181,7 +181,7 @@ class StreamWindow {
   bool isUrgent_;
   Period recent_;
   Period older_;
-  uint64_t periodEndsAtNs_ = 0;  // 0: no probe was answered yet
+  uint64_t periodEndsAtNs_ = 0;  // 0: no probe has had a response yet
   double bytes_ = 0;
   double floorBytes_ = 0;
   uint64_t lastDelayNs_ = 0;

@@ -27,7 +27,7 @@ constexpr uint64_t LONG_RUN_NS_MAX = 4'000 * NANOSECONDS_PER_MS;
 constexpr uint64_t STEP_NS = 250'000;
 // Calls of the collector in a step. This limit is for the simulator, where time stands still during a step.
 constexpr uint32_t COLLECTS_MAX = 1'024;
-// A turn has one step. After a long round of requests it has more, for this part of the round's time.
+// A run has one step. After a long round of requests it has more, for this part of the round's time.
 constexpr uint64_t ROUND_PARTS = 4;
 // Items are large if a step has fewer of them than of this size. They cost little for their bytes.
 constexpr size_t LARGE_ITEM_BYTES = 256;

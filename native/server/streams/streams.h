@@ -1,7 +1,7 @@
-// Sends this node's items to other nodes: for moves, catch-up, repair and take-overs. JavaScript decides what is sent
+// Sends this node's items to other nodes: for moves, catch-up, repair and failovers. JavaScript decides what is sent
 // (src/cluster/worker/item-stream.ts). It orders one *run* of a stream at a time, and gets one response:
 //
-//   begin() ─▶ a probe ─▶ batch, batch, ... ─▶ all are answered ─▶ the probe's response, with a report
+//   begin() ─▶ a probe ─▶ batch, batch, ... ─▶ all have responses ─▶ the probe's response, with a report
 //
 // A probe is ITEMS without items. Its id names the run, and its round trip is the network's delay. A run ends when its
 // time is over, the walk is complete, or a batch is refused. The report says where the next run must begin.
@@ -89,7 +89,7 @@ class Streams {
   std::vector<LinkResponse> takeResponses();
   bool hasResponses() const { return !responses_.empty(); }
 
-  // The streams' turn, once in each round. True: a step is due, so the driver must not wait.
+  // Runs the streams, once in each round. True: a step is due, so the driver must not wait.
   bool runRound();
   // When the next step or the end of a run is due; UINT64_MAX: not before a response comes.
   uint64_t dueAtNs() const;
@@ -115,7 +115,7 @@ class Streams {
     bool isProbed = false;
     bool isOver = false;  // no further batch is sent
     Rest rest;
-    std::deque<Batch> underWay;  // the receiver answers them in order
+    std::deque<Batch> underWay;  // the receiver responds to them in order
 
     uint64_t endsAtNs() const;
   };
@@ -145,8 +145,8 @@ class Streams {
   std::list<Run> runs_;  // the one that has waited longest for a step comes first
   std::vector<LinkResponse> responses_;
   Collected frame_;                     // of the current step: the head of ITEMS, and records
-  uint64_t requestsAtRound_ = 0;        // that this worker had served at the last turn
-  std::optional<uint64_t> dueSinceNs_;  // the end of the last turn, if it left a step due
+  uint64_t requestsAtRound_ = 0;        // that this worker had served at the last run
+  std::optional<uint64_t> dueSinceNs_;  // the end of the last run, if it left a step due
 };
 
 }  // namespace henge

@@ -23,7 +23,7 @@ struct ReuseCounts {
   static constexpr uint32_t AGES = 80;         // by half octaves
 
   struct Cell {
-    double hits;      // reads at this age that a memory without limit would have answered
+    double hits;      // reads at this age that a memory without limit would have served
     double bytes;     // of the intervals that ended at this age
     double byteAges;  // the same, each times its length
   };

@@ -1,7 +1,7 @@
 // The memory in which a node's workers note how the cache is used: why keys are gone, how reads ended, and which
 // requests were slow (docs/operating/usage.md).
 //
-//   | header | a Notebook for each place | recent removals | sampled removals | followed keys |
+//   | header | a Notebook for each worker index | recent removals | sampled removals | followed keys |
 //   | sums of samples | samples of regions | forgotten keys |
 //
 // It is shared like the arena, but no part of it: it begins empty with every start, so it has no format to keep, and it
@@ -26,7 +26,7 @@ namespace henge {
 // Figures cover the present period and the one before it.
 constexpr uint64_t PERIOD_MS = 600'000;
 
-// Written by the place's holder alone.
+// Written by the worker index's holder alone.
 struct alignas(4096) Notebook {
   uint64_t otherReads;  // that count as neither hit nor miss
   ReadTables reads[2];  // by the parity of their period
@@ -64,12 +64,12 @@ class SideMemory {
   Notebook& notebook(uint32_t workerIndex) const {
     return reinterpret_cast<Notebook*>(base_ + sizeof(SideHeader))[workerIndex];
   }
-  // Whether the place has ever had a worker. Reading the others would take their pages from the system.
+  // Whether the worker index has ever had a worker. Reading the others would take their pages from the system.
   bool isUsed(uint32_t workerIndex) const { return (header().workers.load() >> workerIndex & 1) != 0; }
   Removals removals() const { return {recent_, sampled_, &header().removals}; }
   void noteRemoval(uint64_t hash, const Removal& removal) const { removals().note(idOf(hash), removal); }
   Reuse reuse(uint32_t workerIndex) const;
-  // The sum of all places' counts, and of the intervals that are still open.
+  // The sum of all workers' counts, and of the intervals that are still open.
   void sumReuse(uint64_t nowMs, ReuseCounts* sum) const;
   // The tables of ../occupancy.h: BLOCKS_MAX blocks, and a sample for each region.
   SampleBlock* sampleBlocks() const { return reinterpret_cast<SampleBlock*>(base_ + blocksAt_); }

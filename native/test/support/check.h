@@ -1,7 +1,7 @@
 // The framework of the native tests: TEST(name) { CHECK(cond); } and, once per file, TEST_MAIN.
 //
-// A failed CHECK prints its place and condition, and ends only its test. Random numbers come from Random. Its seed is
-// HENGE_SEED, or else drawn at the start, and is printed when a test fails. A test that this system cannot run calls
+// A failed CHECK prints its location and condition, and ends only its test. Random numbers come from Random. Its seed
+// is HENGE_SEED, or else drawn at the start, and is printed when a test fails. A test that this system cannot run calls
 // check::skip(reason). The last line is `N skipped, N passed, N failed`, and the exit status is 1 if any test failed.
 #pragma once
 

@@ -68,7 +68,7 @@ class Node {
     workers.push_back(check::openWorker(*memory));
     return *workers.back();
   }
-  // Simulates SIGKILL: the worker frees nothing, and another one reaps its place.
+  // Simulates SIGKILL: the worker frees nothing, and another one reaps its worker index.
   void kill(size_t worker) {
     static auto* const abandoned = new std::vector<Worker*>;
     const uint32_t workerIndex = workers[worker]->store().workerIndex();
@@ -158,7 +158,7 @@ class Link {
     frames_.push_back(
         {std::string(extras, bytes), std::string(written.key), std::string(written.value), written.encoding});
   }
-  // Delivers the oldest frame, and its answer if the link is open.
+  // Delivers the oldest frame, and its response if the link is open.
   Applied deliver() {
     CHECK(!frames_.empty());
     const Frame frame = frames_.front();
@@ -197,7 +197,7 @@ class Link {
   std::deque<Frame> frames_;
 };
 
-// Catches up one copy, like a steward does: sends everything it missed, and declares it in sync.
+// Catches up one copy, like a maintenance worker does: sends everything it missed, and declares it in sync.
 inline std::string catchUp(Node& leader, Worker& maintenanceWorker, Node& copy, size_t bytesMax = 4096) {
   const PeerBits bits = maintenanceWorker.copies().catchUp.peerBits(copy.number);
   maintenanceWorker.copies().catchUp.begin(copy.number, bits.missed);

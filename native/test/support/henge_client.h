@@ -21,7 +21,7 @@ class HengeClient {
     socket().input += bytes;
     mesh_.carry();
   }
-  // Takes the answers that have come, each as `id:status`.
+  // Takes the responses that have come, each as `id:status`.
   std::string heard() {
     std::string all;
     for (const wire::Response& one : wire::parseResponses(std::exchange(socket().output, {})))

@@ -62,7 +62,7 @@ struct Measured : Mesh {
   }
 
   const std::string tag;
-  uint64_t workNs = 0;  // of the longest turn
+  uint64_t workNs = 0;  // of the longest quantum
   size_t rounds = 0;
   size_t roundAllocations = 0;
   size_t heldMax = 0;

@@ -50,7 +50,7 @@ class Host final : public Outlet {
   void finish(int32_t connection) override { sockets[connection].isEnded = true; }
   void close(int32_t connection) override { sockets[connection].isEnded = true; }
 
-  // One round of the driver, and JavaScript's answers to logins. True: something has happened.
+  // One round of the driver, and JavaScript's responses to logins. True: something has happened.
   bool iterate(size_t bytesPerRead) {
     bool hasMoved = false;
     for (auto& [connection, socket] : sockets) {
@@ -211,9 +211,9 @@ class Mesh {
   using Alter = std::function<void(std::string* bytes)>;
   Alter alter;                      // is given what the forwarding connections carry
   size_t bytesPerRead = 64 * 1024;  // of one read
-  uint64_t readingNs = 0;           // that each reading of the engines' clock takes; makes chunks end early
-  std::function<void()> onReading;    // is called at each one, and so at the end of every turn
-  std::function<bool()> onIteration;  // moves further bytes in each turn; true: it has
+  uint64_t readingNs = 0;           // that each reading of the engines' clock takes; makes time slices end early
+  std::function<void()> onReading;    // is called at each one, and so at the end of every quantum
+  std::function<bool()> onIteration;  // moves further bytes in each iteration; true: it has
 
  private:
   static constexpr uint64_t STEP_MS = 10;

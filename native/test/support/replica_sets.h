@@ -1,5 +1,5 @@
-// Epochs for tests. Rows are written as text: node numbers with a mark for their role, the same for all slots or
-// different for each.
+// Epochs for tests. Replica sets are written as text: node numbers with a mark for their role, the same for all slots
+// or different for each.
 //
 //   "1 2 3"      node 1 leads, 2 and 3 have copies         "2 4+ 1~ 3-"   4 stands in, 1 is returning, 3 is away
 //   "1 2*"       2 is a receiver

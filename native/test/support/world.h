@@ -30,7 +30,7 @@ inline Operation operation(Opcode opcode, std::string_view key, std::string_view
   return made;
 }
 
-// A worker for a memory that has a place left.
+// A worker for a memory that has a worker index left.
 inline std::unique_ptr<Worker> openWorker(Memory& memory) {
   Failure failure;
   std::unique_ptr<Worker> worker = Worker::open(memory, &failure);
@@ -38,7 +38,7 @@ inline std::unique_ptr<Worker> openWorker(Memory& memory) {
   return worker;
 }
 
-// A memory with an epoch in which all slots have this row, such as "1 2 3". The cluster is new.
+// A memory with an epoch in which all slots have this replica set, such as "1 2 3". The cluster is new.
 inline std::unique_ptr<Memory> openMemory(const MemoryOptions& options, const std::string& replicaSet = "1",
                                           uint64_t ms = START_MS) {
   Failure failure;

@@ -1,5 +1,5 @@
-// Runs the commands of a script on its task's transaction. The entry sends the client's rights and database along, and
-// each command goes through the planner as if that client had sent it. It never calls Lua.
+// Runs the commands of a script on its task's transaction. The forwarder sends the client's rights and database along,
+// and each command goes through the planner as if that client had sent it. It never calls Lua.
 #pragma once
 
 #include "../call.h"
@@ -8,9 +8,9 @@ namespace henge::redis {
 
 class Caller {
  public:
-  // At the entry: the word that read() takes.
+  // At the forwarder: the word that read() takes.
   static std::string describe(const Client& client, size_t keyCount, bool isReadOnly);
-  // At the entry: adds the KEYS of a script's task, as they are stored.
+  // At the forwarder: adds the KEYS of a script's task, as they are stored.
   static void addDeclaredKeys(const Words& task, std::vector<std::string>* keys);
 
   Caller(Node& node, Transaction& keys, Budget& budget) : node_(node), keys_(keys), budget_(budget) {}
@@ -29,7 +29,7 @@ class Caller {
   uint64_t tookNs() const { return tookNs_; }
   // Keeps an error that the script may hide, if it is a refusal.
   void noteError(std::string_view command, std::string_view error);
-  // Counts those refusals, except the one in the script's result, which the entry counts.
+  // Counts those refusals, except the one in the script's result, which the forwarder counts.
   void countHidden(const Part& result);
 
  private:

@@ -1,4 +1,4 @@
-// EVAL, EVALSHA and SCRIPT at the entry. They become these commands between nodes:
+// EVAL, EVALSHA and SCRIPT at the forwarder. They become these commands between nodes:
 //
 //   .eval FIRST-KEY CALLER SHA TEXT KEY... ARGUMENT...    for the leader of the keys' slot; CALLER is in caller.h
 //   .script load TEXT | get SHA | flush ""                for all other nodes

@@ -99,7 +99,7 @@ struct ValueWriter {
     endAggregate(head, count);
   }
 
-  // Returns the place of its length.
+  // Returns the position of its length.
   size_t beginAggregate(Part::Kind kind) {
     add({kind, 0, {}});
     return result->size() - sizeof(int64_t);
