@@ -105,7 +105,7 @@ export async function issueRun(
 /** Whether `later` can join a run that begins with `first`. */
 function canCoalesce(first: Draft, later: Draft): boolean {
   const { opcode, flags, extras, extrasBytes } = first;
-  if (opcode !== later.opcode || sharedFlagsOf(first) !== sharedFlagsOf(later)) return false;
+  if (opcode !== later.opcode || !coversFlagsOf(first, later)) return false;
   const isEqualFrom = (at: number): boolean => extras.compare(later.extras, at, extrasBytes, at, extrasBytes) === 0;
   switch (opcode) {
     case Opcode.INCREMENT:
@@ -129,10 +129,16 @@ function canCoalesce(first: Draft, later: Draft): boolean {
   }
 }
 
-/** The later conditional sets of a run store nothing, and a refusal is as linearizable at `quorum` as at `all`. */
-function sharedFlagsOf({ opcode, flags }: Draft): number {
-  const isConditional = opcode === Opcode.SET && (flags & (IF_ABSENT | IF_VERSION)) !== 0;
-  return isConditional && (flags & LEVEL_MASK) !== 0 ? flags | LEVEL_MASK : flags;
+/** Whether a request with the first write's flags gives the later one all that it asks for. */
+function coversFlagsOf({ opcode, flags, deadlineMs }: Draft, later: Draft): boolean {
+  if (flags === later.flags) return true;
+  const [level, laterLevel] = [flags & LEVEL_MASK, later.flags & LEVEL_MASK];
+  if (flags - level !== later.flags - laterLevel || level === 0 || laterLevel === 0) return false;
+  // The later conditional sets of a run store nothing, and a refusal is as linearizable at `quorum` as at `all`.
+  if (opcode === Opcode.SET) return (flags & (IF_ABSENT | IF_VERSION)) !== 0;
+  // A write at `quorum` waits for one at `all` anyway. Only with a longer deadline could it outlast a silent copy.
+  const isSum = opcode === Opcode.INCREMENT || opcode === Opcode.APPEND;
+  return isSum && level > laterLevel && deadlineMs === later.deadlineMs;
 }
 
 /** Whether a run may pass a touch: it leaves the key present, and neither changes nor reports its expiry later. */
