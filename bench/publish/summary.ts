@@ -9,6 +9,7 @@ import {
   type Standing,
   verdictOf,
 } from '../../src/bench/report/index.js';
+import { MERGED } from '../merge.js';
 import { blocks, plain, table } from './markdown.js';
 
 /** The rows are chosen before a run, whatever their results. A case of the first workload stands for its kind. */
@@ -22,6 +23,8 @@ const HEADLINES = [
   /\/3x2\/rate$/,
   /^kill\/failedWrites$/,
 ];
+
+const isMerged = ({ notes = [] }: Report): boolean => notes.some((note) => note.startsWith(MERGED));
 
 export function renderSummary(report: Report): string {
   const findings = findingsOf(report);
@@ -42,7 +45,8 @@ export function renderSummary(report: Report): string {
     worst?.peer
       ? plain(`The worst loss of all is "${worst.case.title}", ${worst.result} than ${worst.peer.contender.server}.`)
       : '',
-    `Measured by \`${printable(report.command).replaceAll('`', "'")}\` on ${cores} cores of ${plain(cpu)}.\n` +
+    `Measured by \`${printable(report.command).replaceAll('`', "'")}\` on ${cores} cores of ${plain(cpu)}` +
+      `${isMerged(report) ? ', with some parts from a later run' : ''}.\n` +
       '[Performance](docs/reference/performance.md) has all cases, the other peers and the method.',
   );
 }
