@@ -183,7 +183,8 @@ export class Inquiries {
 
   /** Slots with the same key have the same replica sets. */
   #keyOf({ view, installation }: Layout, former: Layout | undefined, slot: number): string {
-    return `${installation.replicaSetOf[slot]} ${former?.installation.replicaSetOf[slot]} ${this.#pastReplicaSets.keyOf(view, slot)}`;
+    const past = this.#pastReplicaSets.keyOf(view, slot);
+    return `${installation.replicaSetOf[slot]} ${former?.installation.replicaSetOf[slot]} ${past}`;
   }
 
   /** The first part keeps its inquiry, and the others get copies of it. */

@@ -126,7 +126,7 @@ it('a node that responded to no call in time is probed again, although all calls
   await until(async () => !(await isLeftAlone()));
 });
 
-it('calls outstanding when a node's connection broke do not count against it afterwards', async () => {
+it("calls outstanding when a node's connection broke do not count against it afterwards", async () => {
   await begin(1, { deadlineMs: 60, suspectAfterMs: DEADLINE_MS });
   const outcome = (): Promise<string> => client.set('k', 1).then(String, ({ code }: HengeError) => code);
   cluster.disturb('a', ({ opcode }) => (opcode === Opcode.HELLO ? undefined : 'ignore'));

@@ -148,7 +148,7 @@ describe('the addon', () => {
   it('refuses a wrong number of replica sets, and unknown roles', () => {
     const arena = openArena();
     expect(() => arena.install({ ...leading(2), replicaSets: new Uint16Array(3) })).toThrow(
-      /rows has 15 entries, not 3/,
+      /replicaSets has 15 entries, not 3/,
     );
     expect(() => arena.install({ ...leading(2), roles: new Uint8Array(REPLICAS_MAX).fill(9) })).toThrow(
       /9 is not a role/,
