@@ -49,6 +49,9 @@ type Arrival = (way: Direction, bytes: number) => number | undefined;
 /** While a direction is cut, writes wait in the send buffer. A kernel would take about this many bytes. */
 const CUT_BYTES_MAX = 256 * 1024;
 
+/** TCP's first retransmission (RFC 6298, section 2.1). Nobody dials long enough for the second. */
+const SYN_AGAIN_MS = 1_000;
+
 export class Network {
   readonly #schedule: Schedule;
   readonly #random: Random;
@@ -87,27 +90,31 @@ export class Network {
     address: string,
     { opened, failed }: { opened(end: End): EndEvents; failed(): void },
   ): { cancel(): void } {
-    let isCancelled = false;
+    let isOver = false;
     const to = hostOf(address);
     const arrival: Arrival = (way, bytes) =>
       this.#blocked.has(`${from}>${to}`) ? undefined : this.#arrival(way, bytes);
     if (this.#blocked.has(`${from}>${to}`)) return { cancel: () => {} };
-    this.#send(from, to, 64, () => {
-      const accept = this.#listeners.get(address);
-      this.#send(to, from, 64, () => {
-        if (isCancelled) return;
-        const stillThere = this.#listeners.get(address);
-        if (accept === undefined || stillThere !== accept) return failed();
-        const ways = [this.direction(from, to), this.direction(to, from)] as const;
-        const pipe = new Pipe(this.#schedule, arrival, { from, to, ways }, () => this.#pipes.delete(pipe));
-        this.#pipes.add(pipe);
-        pipe.attach(1, accept(pipe.ends[1]));
-        pipe.attach(0, opened(pipe.ends[0]));
+    const sendSyn = (): void =>
+      this.#send(from, to, 64, () => {
+        const accept = this.#listeners.get(address);
+        this.#send(to, from, 64, () => {
+          if (isOver) return;
+          isOver = true;
+          const stillThere = this.#listeners.get(address);
+          if (accept === undefined || stillThere !== accept) return failed();
+          const ways = [this.direction(from, to), this.direction(to, from)] as const;
+          const pipe = new Pipe(this.#schedule, arrival, { from, to, ways }, () => this.#pipes.delete(pipe));
+          this.#pipes.add(pipe);
+          pipe.attach(1, accept(pipe.ends[1]));
+          pipe.attach(0, opened(pipe.ends[0]));
+        });
       });
-    });
+    sendSyn();
+    if (this.isCut(from, to)) this.#schedule.after(SYN_AGAIN_MS, () => isOver || sendSyn());
     return {
       cancel: () => {
-        isCancelled = true;
+        isOver = true;
       },
     };
   }
