@@ -133,7 +133,8 @@ std::string HandOver::acceptLead(uint16_t former, uint32_t epoch, std::string_vi
 }
 
 // Makes this node the leader of a slot that it was given. The source and all partners are in sync; any other replica is
-// marked for a full resync.
+// marked for a full resync. So is a partner whose arena may not be the one that the source knew: this node has seen it
+// replaced, or has not met it, and would not notice that.
 void HandOver::lead(uint16_t slot, const SlotMoment& before, uint32_t rank) {
   assert(before.state == SlotState::REPLICA && "rule 33: only a replica in sync accepts a slot");
   ReplicaSet replicaSet = view_.replicaSetCopy(slot);
@@ -143,9 +144,11 @@ void HandOver::lead(uint16_t slot, const SlotMoment& before, uint32_t rank) {
   putFirst(&replicaSet, rank);
   beginReplicaSet(view_, slot, replicaSet);
   eachPeer(replicaSet, [&](uint32_t peer, const Replica& replica) {
+    const bool isReplaced = (peers_.slotsOf(slot, peer).whole & peers_.bitOf(slot)) != 0;
+    const bool isSameArena = view_.peers[peer].incarnation.load() != 0 && !isReplaced;
     peers_.forget(slot, peer);
     setBits(&peers_.slotsOf(slot, peer).told, peers_.bitOf(slot));
-    const bool lacksNothing = isPartner(replica.role) || peer == former;
+    const bool lacksNothing = (isPartner(replica.role) && isSameArena) || peer == former;
     if (lacksNothing) setBits(&peers_.slotsOf(slot, peer).synced, peers_.bitOf(slot));
     else peers_.beginWhole(slot, peer);
   });

@@ -69,8 +69,8 @@ bool PeerStatus::knows(uint16_t node, uint64_t incarnation) const {
 }
 
 // The slots are marked before the new incarnation is stored: if this process dies in between, the next one marks them
-// again. Slots that the peer itself leads are marked too: if this node leads them next, it must not consider the peer
-// in sync.
+// again. So are slots that the peer itself leads, or that are to be handed to this node: if this node leads them next,
+// it must not consider the peer in sync.
 bool PeerStatus::meet(uint16_t node, uint64_t incarnation) {
   const uint32_t peer = addPeer(view_, workerIndex_, node);
   if (peer == NO_PEER) return false;
@@ -84,7 +84,8 @@ bool PeerStatus::meet(uint16_t node, uint64_t incarnation) {
     abandonIfGiven(local, peer);
     if (peers_.isLedHere(local)) peers_.forget(local, peer);
     const SlotMoment moment = momentOf(view_, local);
-    if (peers_.isLedHere(local) || moment.leader == node) peers_.missWhole(local, peer);
+    const bool isComing = isGoal(view_.replicaSet(local), view_.replicaSet(local).rankOf(THIS_NODE));
+    if (peers_.isLedHere(local) || moment.leader == node || isComing) peers_.missWhole(local, peer);
     if (moment.leader == node && moment.state == SlotState::REPLICA) changeFlags(view_, local, 0, SlotFlag::DETACHED);
   }
   if (before != 0) view_.peers[peer].watermark.fetch_or(WATERMARK_STANDS);

@@ -37,7 +37,8 @@ struct Trio {
     toTwo.deliverAll();
     toThree.deliverAll();
   }
-  void sync() {
+  void sync(bool hasTargetMetTwo = true) {
+    if (hasTargetMetTwo) three.copies().peers.meet(2, 0xaa);
     catchUp(one, one.worker(), two);
     catchUp(one, one.worker(), three);
   }
@@ -110,6 +111,16 @@ TEST("a slot is handed over only when a stand-in is in sync that will keep its c
   nodes.sync();
   nodes.toTwo.lose();
   CHECK(isEmpty(nodes.one.copies().handOver.seal(3, ALL)));
+}
+
+TEST("the next leader takes a replica for in sync only if it has met its arena, and has not seen it replaced") {
+  for (const int arenasMet : {0, 1, 2}) {
+    Trio nodes;
+    nodes.sync(arenasMet > 0);
+    if (arenasMet == 2) CHECK(nodes.three.copies().peers.meet(2, 0xbb));
+    CHECK(nodes.handOver() == ALL);
+    CHECK(isEmpty(nodes.three.copies().catchUp.declareSynced(2, ALL)) == (arenasMet != 1));
+  }
 }
 
 TEST("nobody leads a slot whose next leader has lost its memory, until the next epoch") {

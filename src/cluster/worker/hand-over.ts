@@ -19,10 +19,12 @@
  */
 import assert from 'node:assert';
 import { handedSlotsFrame, Status } from '../../protocol/index.js';
+import { ReplicaRole } from '../../ring/index.js';
 import { type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import { CONGESTED_MS } from '../health/link-meter.js';
 import { sealMs, silenceMs } from '../health/timeouts.js';
 import type { WorkerEnv } from './env.js';
+import type { Heartbeats } from './heartbeats.js';
 import type { Layout } from './layout.js';
 import type { LinkMeters } from './link-meters.js';
 import { epochFrame, type PeerResponse } from './peer-frames.js';
@@ -73,6 +75,7 @@ export class HandOvers {
     private readonly env: WorkerEnv,
     private readonly peers: Peers,
     private readonly links: LinkMeters,
+    private readonly heartbeats: Heartbeats,
   ) {}
 
   /** Opens all seals: there is another epoch, or this worker is no longer the maintenance worker. */
@@ -98,12 +101,21 @@ export class HandOvers {
     this.#queues.clear();
     if (mayBegin) {
       const open = withoutBits(withoutBits(toGo, given), sealed);
+      const givable = withoutBits(open, this.#slotsOfUnmetPeers(layout));
       for (const [goal, slots] of layout.goalSlots) {
-        this.#queues.set(goal, bothBits(open, slots));
+        this.#queues.set(goal, bothBits(goal === this.env.self.number ? open : givable, slots));
         this.#begin(layout, goal);
       }
     }
     this.#poll();
+  }
+
+  /** The next leader takes this node's word that the replicas are in sync, so it must be about their present arenas. */
+  #slotsOfUnmetPeers(layout: Layout): SlotBits {
+    return layout.view.members
+      .filter(({ number }) => number !== this.env.self.number && this.heartbeats.incarnationOf(number) === undefined)
+      .map(({ number }) => layout.slotsOf(number, ReplicaRole.MEMBER, ReplicaRole.STAND_IN, ReplicaRole.RECEIVER))
+      .reduce(eitherBits, noSlots(layout.slots));
   }
 
   /** Goes on with hand-overs that a former maintenance worker, or a lost link, left half done. */

@@ -97,7 +97,7 @@ export class MaintenanceWorker {
     this.#dropped = new DroppedItems(env);
     this.#catchUp = new CatchUp(env, peers, { heartbeats, holdings, merges, recovery, pace, dropped: this.#dropped });
     this.#failovers = new FailoverRunner(env, peers, { inquiries, fetches, recovery, holdings, links: this.#links });
-    this.#handOvers = new HandOvers(env, peers, this.#links);
+    this.#handOvers = new HandOvers(env, peers, this.#links, heartbeats);
     this.#drops = new Drops(env);
   }
 
