@@ -147,11 +147,15 @@ const MACHINE: readonly ((config: Config) => Finding | Finding[] | Promise<Findi
         return { level: 'problem', text: error.diagnosis.cause, remedy: error.diagnosis.remedy };
       }
       if (error instanceof ConfigError) return { level: 'problem', text: error.message };
+      const { message } = error as Error;
+      const forEtcd = /certificate|unknown ca/i.test(message)
+        ? "Make etcd and the node trust each other's authority. etcd reads a new one only when it restarts."
+        : 'Start etcd, or open its port to this machine; nodes wait for it.';
       const remedy =
         location.kind === 'kubernetes'
           ? "Check the service account's Role, and that network policies let the pod reach the API server."
-          : 'Start etcd, or open its port to this machine; nodes wait for it.';
-      return { level: 'problem', text: `the registry does not answer: ${(error as Error).message}`, remedy };
+          : forEtcd;
+      return { level: 'problem', text: `the registry does not answer: ${message}`, remedy };
     }
   },
 ];

@@ -30,7 +30,7 @@ export function explanationLines(explanation: Explanation): string[] {
 }
 
 function reasonsOf(explanation: Explanation): string[] {
-  const { state, atMs, chunks, invalidatedBy = [], isWithheld, rememberedBy, copies } = explanation;
+  const { state, atMs, chunks, invalidatedBy = [], isWithheld, rememberedBy, copies, isComplete } = explanation;
   const isForgotten = state === 'absent' && !isWithheld && chunks === undefined;
   return [
     ...invalidatedBy.map((one) => `The tag ${clipped(one.tag)} ${TAG_REASONS[one.reason]}${ago(one.atMs, atMs)}.`),
@@ -38,7 +38,8 @@ function reasonsOf(explanation: Explanation): string[] {
     explanation.isStale && 'The value is stale: get misses, but getOrSet may return it while it loads a new one.',
     explanation.isCleared && 'A clear deleted it.',
     isWithheld && 'The node withholds its value, because it may have missed a delete or an invalidation.',
-    isForgotten && 'It was never stored, or no node remembers its removal.',
+    isForgotten && isComplete && 'It was never stored, or no node remembers its removal.',
+    isForgotten && !isComplete && 'The nodes that responded know nothing of it. The others may have it.',
     explanation.isProbablyEvicted && 'It was probably evicted: it matches the trace of an eviction.',
     rememberedBy && rememberedBy !== copies[0]?.node && `Node ${rememberedBy} remembers the removal.`,
   ].flatMap((line) => line || []);

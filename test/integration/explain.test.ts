@@ -1,11 +1,13 @@
 /** `explain(key)` and `henge explain`: every state of a key, on real nodes. */
 // @module-tag slow
+
 import { randomBytes } from 'node:crypto';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { commandFor } from '../../rig/command.js';
 import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/client/index.js';
 import { userWith, writeUsers } from '../../src/daemon/index.js';
+import { explanationLines } from '../../src/formats/explanation.js';
 import { TestCluster } from '../support/cluster.js';
 import { TestDaemon } from '../support/daemon.js';
 import { RELEASES, TODAY } from '../support/releases/builds.js';
@@ -116,6 +118,8 @@ describe('in a cluster', () => {
     const explained = () => cache.explain('orphan', { deadlineMs: 500 });
     await expect.poll(explained).toMatchObject({ state: 'present', isComplete: false });
     expect((await explained()).copies).toContainEqual({ node: leader, role: 'unknown', state: 'unknown' });
+    const absent = explanationLines(await cache.explain('{orphan}:other', { deadlineMs: 500 })).join('\n');
+    expect(absent).toContain('The others may have it');
     await cluster.node(replica)[Symbol.asyncDispose]();
     await expect(explained()).rejects.toMatchObject({ name: 'HengeError' });
   });
