@@ -220,7 +220,7 @@ export class Keyspace<V = unknown> {
 
   /**
    * Sets a new time to live (0: the item never expires, and is not protected). Resolves to false if it is missing. It
-   * changes the version, and does not keep a value of `getOrSet` fresh for longer.
+   * changes the version, and does not keep a value with stale options fresh for longer.
    */
   touch(key: Key, ttl: Ttl, options?: WriteOptions): Promise<boolean> {
     return this.#calls.touch(key, ttl, options);
