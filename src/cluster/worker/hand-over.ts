@@ -93,7 +93,7 @@ export class HandOvers {
     if (layout.view.next === undefined) return;
     // One congested link may be the fault of its other end.
     const congested = this.links.all.filter(({ delayMs }) => delayMs >= CONGESTED_MS).length;
-    if (congested > (this.#mayShed(layout) ? 0 : 1)) this.#congestedAtMs = this.env.monoMs();
+    if (congested > (this.#wasCongested ? 0 : 1)) this.#congestedAtMs = this.env.monoMs();
     const toGo = bothBits(survey.sets.led, handOversOf(survey, this.env.self.number));
     const given = bothBits(toGo, sets.flagged(SlotFlag.GIVEN));
     const sealed = withoutBits(bothBits(toGo, sets.flagged(SlotFlag.SEALED)), given);
@@ -152,8 +152,11 @@ export class HandOvers {
 
   #mayShed(layout: Layout): boolean {
     const isLeaving = layout.view.next?.every(({ number }) => number !== this.env.self.number) === true;
-    const isCongested = this.env.monoMs() - this.#congestedAtMs < FILL_MS_MAX;
-    return (layout.view.isDemotion === true || (isLeaving && isCongested)) && !this.#isAnySilent(layout);
+    return (layout.view.isDemotion === true || (isLeaving && this.#wasCongested)) && !this.#isAnySilent(layout);
+  }
+
+  get #wasCongested(): boolean {
+    return this.env.monoMs() - this.#congestedAtMs < FILL_MS_MAX;
   }
 
   #isAnySilent({ view }: Layout): boolean {

@@ -64,6 +64,7 @@ const DRAWN = {
   '200 ms late, a refused declaration is repeated before the first offer': 721_618_687,
   'capped inbound, a drain that began before the demotion ends by a bypass': 544_675_461,
   'flapping quickly, increments at all and quorum share a request': 544_675_567,
+  'capped inbound, a sound node that is drained does not shed': 516_965_582,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [
