@@ -13,6 +13,8 @@ import { isMuchSlower } from '../connection/round-trip.js';
 /** A seal takes one round trip of the slow node, or two behind a queue, and both nodes need a moment. */
 const ROUND_TRIPS = 2;
 const SLACK_MS = 50;
+/** A call at `quorum` needs the slow leader's round trip to the client, and that to its replicas. */
+const CALL_ROUND_TRIPS = 2;
 
 export interface HandOver {
   readonly former: NodeLink;
@@ -32,9 +34,11 @@ export class SlowHandOvers {
     if (!this.isUnderWay(slot, former)) this.#refusedAt.set(slot, this.clock());
   }
 
-  /** False: the slow leader may have opened the slot again. */
-  isUnderWay(slot: Slot, former: NodeLink): boolean {
-    const refusedAt = this.#refusedAt.get(slot);
-    return refusedAt !== undefined && this.clock() - refusedAt < ROUND_TRIPS * former.roundTrip.lastingMs + SLACK_MS;
+  /** False: the slow leader may have opened the slot again. A call goes back sooner if later it would be too late. */
+  isUnderWay(slot: Slot, former: NodeLink, msLeft = Infinity): boolean {
+    const { lastingMs } = former.roundTrip;
+    const spareMs = msLeft - CALL_ROUND_TRIPS * lastingMs;
+    const roundTrips = spareMs > 0 && spareMs < 2 * SLACK_MS ? 1 : ROUND_TRIPS;
+    return this.clock() - (this.#refusedAt.get(slot) ?? -Infinity) < roundTrips * lastingMs + SLACK_MS;
   }
 }

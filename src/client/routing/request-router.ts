@@ -489,7 +489,8 @@ export class RequestRouter {
       this.#retry(call, 'handed', status, { link });
       return true;
     }
-    if (!isMoved || link !== goal || former === undefined || !this.#handOvers.isUnderWay(slot, former)) return false;
+    if (!isMoved || link !== goal || former === undefined) return false;
+    if (!this.#handOvers.isUnderWay(slot, former, this.msLeft(call.deadlineAt))) return false;
     former.probe(true);
     // A sealed slot can still be read.
     if (!call.isWrite && call.attempts++ === 0 && !former.isDoubtful) this.#adopt(former, call);

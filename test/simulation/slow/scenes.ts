@@ -65,6 +65,7 @@ const DRAWN = {
   'capped inbound, a drain that began before the demotion ends by a bypass': 544_675_461,
   'flapping quickly, increments at all and quorum share a request': 544_675_567,
   'capped inbound, a sound node that is drained does not shed': 516_965_582,
+  'late and demoted by hand, a write goes back in time when a seal is opened': 516_965_544,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [
