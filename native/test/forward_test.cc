@@ -421,6 +421,43 @@ TEST("a repeat that finds no leader, or one without the guard, does not deny its
   }
 }
 
+// ---- transactions that fail ----
+
+TEST("EXEC responds with one error if its transaction is in doubt") {
+  for (const char* queued : {"WATCH k; MULTI; SET k 1", "MULTI; PING; INCR k", "MULTI; SET other 1; INCR k"}) {
+    for (const bool hasRun : {false, true}) {
+      CHECK_TEXT(Losing(queued, "EXEC", hasRun).failOver(),
+                 "-ERR The connection to the key's leader was lost; the command may have been applied");
+    }
+  }
+}
+
+TEST("EXEC without a leader responds with one error, which denies the transaction only if no part has run") {
+  Changing mesh;
+  RedisClient client(mesh);
+  const std::string k = mesh.key(0);
+  const std::string other = mesh.key(1);
+  const auto exec = [&](const std::string& queued) {
+    client.ask(queued);
+    const std::string early = client.ask("EXEC");
+    mesh.pass(10'000);
+    return early + client.heard();
+  };
+  const std::string denied = "-ERR No node could run the command in time; it was not applied";
+  const std::string torn = "-ERR A part of the transaction may have been applied; it failed because of: "
+                           "No node could run the command in time";
+  CHECK_TEXT(client.ask("WATCH " + k), "+OK");
+  mesh.seal(onlySlot(0));
+  mesh.give(onlySlot(0));
+  CHECK_TEXT(exec("MULTI; SET " + k + " 1"), denied);
+  CHECK_TEXT(exec("MULTI; INCR " + k + "; SELECT 1"), denied);
+  CHECK_TEXT(exec("MULTI; INCR " + k + "; INCR " + other), torn);
+  CHECK_TEXT(exec("MULTI; COPY " + other + " " + k + "; INCR " + other), torn);
+  mesh.take(onlySlot(0));
+  CHECK(beginsWith(exec("MULTI; RENAME " + k + " " + other + "; HLEN " + other), "[-ERR no such key,-WRONGTYPE"));
+  CHECK_TEXT(RedisClient(mesh).ask("MGET " + k + " " + other), "[(nil),2]");
+}
+
 // ---- clients that have gone ----
 
 TEST("a client that gives up on a failed leader leaves no write behind, however long its pipeline is") {

@@ -51,7 +51,8 @@ TEST("a transaction whose write is lost publishes nothing") {
   stage.publisher.ask("MULTI; SET " + stage.key + " v; PUBLISH c 1; EXEC");
   stage.cut(stage.way(1, 2));
   stage.pass(Routes::FAILOVER_MS_MIN + 200);  // its repeat finds no leader
-  CHECK(contains(stage.publisher.heard(), ",-ERR A part of the transaction failed"));
+  CHECK_TEXT(stage.publisher.heard(),
+             "-ERR The connection to the key's leader was lost; the command may have been applied");
   CHECK_TEXT(stage.subscriber.heard(), "");
 }
 

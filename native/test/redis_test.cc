@@ -360,7 +360,7 @@ TEST("a commit that no replica confirms says that it may have been applied, and 
   mesh.link(1, 2).holdsResponses = true;
   client.ask("MULTI; APPEND " + k + "a x; APPEND " + k + "b x; EXEC");
   mesh.pass(6'000);
-  CHECK(contains(client.heard(), "may have been applied"));
+  CHECK_TEXT(client.heard(), "-ERR Too few replicas confirmed the write; the command may have been applied");
   CHECK_TEXT(client.ask("MGET " + k + "a " + k + "b"), "[x,x]");
 }
 

@@ -6,6 +6,7 @@
 #include "channel_commands.h"
 #include "databases.h"
 #include "planner.h"
+#include "repeats.h"
 #include "scripts/commands.h"
 
 namespace henge::redis {
@@ -13,6 +14,11 @@ namespace henge::redis {
 namespace {
 
 constexpr size_t WATCHED_BYTES_MAX = 1024 * 1024;
+
+// Whether a command that has failed with this error may have changed keys.
+bool leavesDoubt(std::string_view error) {
+  return error == Error::BAD_RESPONSE || (error != READ_LOST && error.find("may have been applied") != error.npos);
+}
 
 // The commands on channels of a transaction. They run after the others, and their results are put among the others'.
 class Epilogue {
@@ -29,13 +35,12 @@ class Epilogue {
     commands_ += command;
     positions_.push_back(position);
   }
-  void cancel() { isCancelled_ = true; }
 
   // Runs the commands, and adds their results to the transaction's. False: it must go on in a later quantum.
   bool run(Client& client, Node& node, std::string* result, Budget& budget) {
-    if (!isCancelled_ && job_ == nullptr) job_ = node.broker.jobFor(client, std::exchange(commands_, {}));
+    if (job_ == nullptr) job_ = node.broker.jobFor(client, std::exchange(commands_, {}));
     if (!hasRun_) {
-      if (job_ != nullptr && !job_->gather(budget)) return false;
+      if (!job_->gather(budget)) return false;
       hasRun_ = true;
       if (static_cast<Part::Kind>(result->front()) == Part::Kind::ERROR) return true;
       joined_ = result->substr(0, NUMBER_PART_BYTES);
@@ -60,9 +65,7 @@ class Epilogue {
       othersTaken_++;
       return takeResult(&others_);
     }
-    static const std::string cancelled = errorOf("ERR A part of the transaction failed; the command was not applied");
     const size_t index = taken_++;
-    if (isCancelled_) return cancelled;
     const size_t begin = index == 0 ? 0 : job_->ends[index - 1];
     return std::string_view(job_->result).substr(begin, job_->ends[index] - begin);
   }
@@ -70,7 +73,6 @@ class Epilogue {
   std::string commands_;
   std::vector<size_t> positions_;
   std::unique_ptr<ChannelJob> job_;
-  bool isCancelled_ = false;
   bool hasRun_ = false;
   std::string joined_;
   std::string_view others_;  // the results that are not in `joined_` yet
@@ -80,6 +82,8 @@ class Epilogue {
 };
 
 // Plans the queued commands as stages, runs these one after the other, and gives their results as one array.
+// An array tells a client that its watch held and the transaction ran. So the result is one error unless every part is
+// known to have run.
 class Exec final : public Job {
  public:
   // Takes the client's transaction. The client's later commands wait until it is planned.
@@ -97,7 +101,7 @@ class Exec final : public Job {
     while (!isPlanned_) {
       if (!group_->plan(budget)) return false;
       if (plannedBytes_ > 2 * RESULT_BYTES_MAX) refuse(Error::LONG_RESULT);
-      else if (!group_->limitError().empty()) failAtLimit(*group_);
+      else if (!group_->limitError().empty()) fail(group_->limitError());
       else if (unplanned_.empty()) endPlan();
       else if (budget.isSpent()) return false;
       else planNext(budget);
@@ -125,9 +129,10 @@ class Exec final : public Job {
         stage.next(&tasks_);
         if (!tasks_.empty()) return true;
         if (!stage.limitError().empty()) {
-          failAtLimit(stage);
+          fail(stage.limitError());
           return true;
         }
+        if (!isInGroup()) judgeJob(firstOf(stage.result));
         isCopying_ = true;
         isTooLarge_ = isTooLarge_ || (stages_.size() > 1 && result.size() + stage.result.size() > RESULT_BYTES_MAX);
         copied_ = isTooLarge_ ? std::string_view() : stage.result;
@@ -142,8 +147,9 @@ class Exec final : public Job {
   void next(std::vector<Task>* tasks) override { *tasks = std::exchange(tasks_, {}); }
   void take(size_t index, bool hasRun, std::string_view results) override { keep(index, hasRun, std::string(results)); }
   void keep(size_t index, bool hasRun, std::string results) override {
-    if (!hasRun && !results.empty()) epilogue_.cancel();
-    mayBeApplied_ = mayBeApplied_ || hasRun || limitErrorIn(results).empty();
+    const Part first = firstOf(results);
+    if (hasRun) mayBeApplied_ = true;
+    else if (isInGroup() && first.kind == Part::Kind::ERROR) noteFailure(first.bytes);
     stages_[stage_]->keep(index, hasRun, std::move(results));
   }
 
@@ -198,7 +204,25 @@ class Exec final : public Job {
     std::string().swap(queued_);
   }
 
-  void failAtLimit(const Job& stage) { refuse(execErrorOf(stage.limitError(), mayBeApplied_)); }
+  // Groups alternate with the jobs of single commands, such as KEYS.
+  bool isInGroup() const { return stage_ % 2 == 0; }
+
+  // Such a job may succeed without some of its tasks, so only its result counts.
+  void judgeJob(const Part& given) {
+    if (given.kind != Part::Kind::ERROR) return;
+    if (given.bytes == Error::NO_LEADER || leavesDoubt(given.bytes)) noteFailure(given.bytes);
+  }
+
+  void noteFailure(std::string_view error) {
+    if (leavesDoubt(error)) mayBeApplied_ = true;
+    if (failure_.empty() || leavesDoubt(error)) failure_ = error;
+  }
+
+  // A part's "it was not applied" invites a retry, so it is cut off if other parts may have run.
+  void fail(std::string_view cause) {
+    const bool invitesRetry = cause == Error::NO_LEADER || cause == Error::COPIES_AWAY || cause == READ_LOST;
+    refuse(execErrorOf(mayBeApplied_ && invitesRetry ? cause.substr(0, cause.find(';')) : cause, mayBeApplied_));
+  }
 
   void refuse(std::string_view error) {
     restoreClient();
@@ -220,6 +244,7 @@ class Exec final : public Job {
     isCopying_ = false;
     const std::unique_ptr<Job> ended = std::move(stages_[stage_++]);
     if (stage_ < stages_.size()) return;
+    if (!failure_.empty()) return mayBeApplied_ && !leavesDoubt(failure_) ? fail(failure_) : refuse(failure_);
     if (isTooLarge_) result = errorOf(Error::LONG_RESULT);
     if (!std::exchange(group_, nullptr)->isAborted()) return;
     restoreClient();
@@ -245,7 +270,8 @@ class Exec final : public Job {
   bool isCopying_ = false;   // its result
   std::string_view copied_;
   bool isTooLarge_ = false;
-  bool mayBeApplied_ = false;  // some task was not refused by a limit
+  bool mayBeApplied_ = false;  // some task has run, or is in doubt
+  std::string failure_;        // the error of a part that is not known to have run
   Epilogue epilogue_;
   size_t others_ = 0;  // planned commands that are not in the epilogue
 };

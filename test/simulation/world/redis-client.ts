@@ -112,6 +112,8 @@ export class RedisClient {
         lackedScript();
         return;
       }
+      if (commands.at(-1)?.[0] === 'EXEC' && Array.isArray(last) && last.some((one) => one instanceof Error))
+        this.world.violation(`${text} got an array, although the transaction failed`);
       const lacksKey = mayLackKey && last instanceof Error && last.message === 'ERR no such key';
       const fromReplies = (): Ended<Reply> => (lacksKey ? { outcome: 'failed' } : this.#withResponse(replies, text));
       const outcome = hasResponse ? fromReplies() : this.#withoutResponse(sent.beganMs, text);
