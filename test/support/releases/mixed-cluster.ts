@@ -100,7 +100,8 @@ export class MixedCluster implements AsyncDisposable {
   }
 
   async stopNode(name: string): Promise<void> {
-    expect(await this.node(name).stop()).toBe(0);
+    const node = this.node(name);
+    expect(await node.stop(), JSON.stringify(node.log.slice(-3))).toBe(0);
   }
 
   /** A rolling restart into `build`. Each node must open its arena. */
