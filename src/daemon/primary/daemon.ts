@@ -112,6 +112,8 @@ export class Daemon implements NodeState {
   #lacking: LackingMembers = { scripts: [], sortedSets: [], largeSortedSets: [] };
   #hasStarted = false;
   #isStopping = false;
+  /** The registry's news goes on until the lease has ended, and must not reach the arena any more. */
+  #isArenaClosed = false;
   #draining: Promise<void> | undefined;
   #orphansEnded: Promise<void> | undefined;
   readonly #failing = new FailingCalls(() => {
@@ -417,6 +419,7 @@ export class Daemon implements NodeState {
     face.health.starting('waiting for the registry to show this node as alive');
     await retry(() => this.#tellWhereabouts());
     registry.watch('', (record) => {
+      if (this.#isArenaClosed) return;
       this.#plane.onRecord(record);
       this.#quotas.onRecord(record);
       this.#gateFeatures();
@@ -470,6 +473,7 @@ export class Daemon implements NodeState {
   }
 
   #adopt(view: TopologyView): void {
+    if (this.#isArenaClosed) return;
     const { epoch, members } = withoutBypass(view);
     for (const { event, level, text, member } of changesOf(this.#adopted, view)) {
       this.parts.log[level]({ event, member, epoch }, text);
@@ -540,6 +544,7 @@ export class Daemon implements NodeState {
     await this.#losses.flush();
     // Killed workers have been reaped by now, so the memory is in order.
     arena.close(true);
+    this.#isArenaClosed = true;
     pidFile.remove();
     // The lease ends last, so that a node that still responds is not taken for dead.
     await new Promise<void>((resolve) => this.#plane.close(resolve));
