@@ -22,14 +22,20 @@ async function listOf<T>(items: AsyncIterable<T>): Promise<T[]> {
   return list;
 }
 
+/** Call this before any clear, whose gap may arrive after its response. */
+async function checkWatch(space: Keyspace): Promise<void> {
+  const events = space.watch('products:{"where')[Symbol.asyncIterator]();
+  await events.next();
+  await space.setMany({ [keyOf(1)]: 1 });
+  expect((await events.next()).value).toMatchObject({ kind: 'written', key: keyOf(1) });
+  await events.return?.();
+  await space.delete(keyOf(1));
+}
+
 /** Resolves to the count of the final clear, which includes chunks and markers. */
 async function checkCalls(space: Keyspace): Promise<number> {
   const [a, b, c, bytes] = [keyOf(1), keyOf(2), '{}~', Buffer.from('\xfe{x}', 'latin1')];
-  const events = space.watch('products:{"where')[Symbol.asyncIterator]();
-  await events.next();
   await space.setMany({ [a]: 1 });
-  expect((await events.next()).value).toMatchObject({ kind: 'written', key: a });
-  await events.return?.();
   await space.setMany(new Map([[bytes, 2]]));
   expect(await space.getOrSet(b, () => 3, { tags: ['{t}'] })).toBe(3);
   expect(await space.increment(c, 4)).toBe(4);
@@ -50,8 +56,10 @@ async function checkCalls(space: Keyspace): Promise<number> {
 test("calls of henge/testing take and give the app's keys", async () => {
   await using cache = fakeHenge(OPTIONS);
   await using usual = fakeHenge({ ...OPTIONS, hashTags: true });
+  const nested = cache.namespace('{shop}').namespace('{1}');
+  for (const space of [cache, usual, nested]) await checkWatch(space);
   expect(await checkCalls(cache)).toBe(await checkCalls(usual));
-  await checkCalls(cache.namespace('{shop}').namespace('{1}'));
+  await checkCalls(nested);
 });
 
 test.for([TODAY, ...QUOTA_RELEASES])("calls take and give the app's keys on nodes of $name", async (build) => {
@@ -60,6 +68,7 @@ test.for([TODAY, ...QUOTA_RELEASES])("calls take and give the app's keys on node
   await using other = await cluster.connect(TODAY, OPTIONS);
   await using usual = await cluster.connect(build);
   const shop = cache.namespace('{shop}');
+  for (const space of [cache, shop]) await checkWatch(space);
   for (const space of [cache, shop]) await checkCalls(space);
 
   await usual.setMany({ plain: 1, [keyOf(1)]: 2, '{}': 3 });
