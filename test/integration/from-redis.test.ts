@@ -13,7 +13,7 @@ import { HengeSessionStore } from '../../src/adapters/session/index.js';
 import hengeDriver from '../../src/adapters/unstorage.js';
 import { Henge } from '../../src/index.js';
 import { ImportStage, sourceProgram } from '../support/import.js';
-import { expressApp, FRAMEWORKS, HOUR_MS } from '../support/session-apps.js';
+import { expressApp, FORMER_FASTIFY, FRAMEWORKS, HOUR_MS } from '../support/session-apps.js';
 import { type Site, Visitor } from '../support/web.js';
 
 const program = sourceProgram('redis');
@@ -100,9 +100,12 @@ describe.skipIf(program === undefined)('migrating from Redis', { timeout: 120_00
 
   test.each(FRAMEWORKS)('%s: a first import names the option, and any later one copies logouts', async (_, start) => {
     await using henge = await connect();
-    await using old = await start(await redisStore('shop:', `${stage.url}/2`));
+    // @fastify/session 11.2 refuses connect-redis.
+    const startOld = start === expressApp ? start : FORMER_FASTIFY[1];
+    await using old = await startOld(await redisStore('shop:', `${stage.url}/2`));
     await using moved = await start(new HengeSessionStore(henge));
     const ada = await signIn(old, 'ada');
+    const { cookie, id } = ada;
     expect((await stage.run()).result.warnings.join()).toContain("--sessions 'shop:', and /2 in");
 
     await stage.start([`${stage.url}/2`, '--sessions=shop:']).ended;
@@ -110,8 +113,8 @@ describe.skipIf(program === undefined)('migrating from Redis', { timeout: 120_00
     expect(await ada.read(moved, '/')).toBe('ada');
     expect(await stage.database(2)[1].dbsize()).toBe(0);
 
-    await new Visitor(ada.cookie).read(old, '/logout');
-    await stage.run(`--match=*${ada.id}`);
+    await new Visitor(cookie).read(old, '/logout');
+    await stage.run(`--match=*${id}`);
     expect(await ada.read(moved, '/')).toBe('nobody');
   });
 
