@@ -10,6 +10,10 @@ using Type = FeedFrame::Type;
 
 // How often silence is looked for: less than a tick, so that every tick does it.
 constexpr uint64_t LOOK_MS = 40;
+// Publishers wait so long for a sink whose feed was reset. If this worker went on without it and then died, nobody
+// could tell the sink of the loss. They get as long before the next wait, so that a feed which keeps breaking cannot
+// stop them.
+constexpr uint64_t REDIAL_WAIT_MS = 150;
 // About the memory of a receipt, besides its message.
 constexpr size_t RECEIPT_BYTES = 128;
 
@@ -73,7 +77,7 @@ Channels::Admission Channels::admission() {
   }
   hasMet_ = hasMet_ || sources_.synced(Reach::ALL, SyncLevel::MEETING) >= meeting_ ||
             feeds_.nowMs >= meetingSinceMs_ + Sources::SYNC_TIMEOUT_MS;
-  return hasMet_ ? Admission::YES : Admission::WAIT;
+  return hasMet_ && feeds_.nowMs >= redialledAtMs_ ? Admission::YES : Admission::WAIT;
 }
 
 // Tells all other workers to keep a feed from this one, or that they need none.
@@ -343,6 +347,8 @@ void Channels::disconnect(Connection& connection) {
     if (!sink->receipts.empty()) debt_ = Debt::OWED;
     for (const uint64_t id : std::exchange(sink->receipts, {}))
       strays_.emplace_back(feeds_.nowMs + Feeds::SINK_SILENCE_MS, id);
+    const bool mayWait = !sink->isSibling && feeds_.nowMs >= redialledAtMs_ + REDIAL_WAIT_MS;
+    if (mayWait) redialledAtMs_ = feeds_.nowMs + REDIAL_WAIT_MS;
   }
   forgetSink(connection.number);
 }

@@ -165,6 +165,7 @@ class Channels final : private Sources::Listener {
   uint64_t meetingSinceMs_ = 0;
   uint64_t cutOffSinceMs_ = 0;  // 0: it is not
   uint64_t sinkMissedUntilMs_ = 0;  // by then a lost sink has returned, or has reported a loss
+  uint64_t redialledAtMs_ = 0;      // by then a sink whose feed was reset is back, if it is running
   Debt debt_ = Debt::NONE;
   bool hasMet_ = false;
   bool hasRoomAgain_ = false;
