@@ -101,7 +101,7 @@ export class HandOvers {
     this.#queues.clear();
     if (mayBegin) {
       const open = withoutBits(withoutBits(toGo, given), sealed);
-      const givable = withoutBits(open, this.#slotsOfUnmetPeers(layout));
+      const givable = withoutBits(open, this.#slotsOfUnheardPeers(layout));
       for (const [goal, slots] of layout.goalSlots) {
         this.#queues.set(goal, bothBits(goal === this.env.self.number ? open : givable, slots));
         this.#begin(layout, goal);
@@ -110,10 +110,14 @@ export class HandOvers {
     this.#poll();
   }
 
-  /** The next leader takes this node's word that the replicas are in sync, so it must be about their present arenas. */
-  #slotsOfUnmetPeers(layout: Layout): SlotBits {
+  /**
+   * The next leader takes this node's word that the replicas are in sync, so it must be about their present arenas. And
+   * a seal would wait in vain for a replica that stands still.
+   */
+  #slotsOfUnheardPeers(layout: Layout): SlotBits {
     return layout.view.members
-      .filter(({ number }) => number !== this.env.self.number && this.heartbeats.incarnationOf(number) === undefined)
+      .filter(({ number }) => number !== this.env.self.number)
+      .filter(({ number }) => this.heartbeats.incarnationOf(number) === undefined || this.links.silentMsOf(number) > 0)
       .map(({ number }) => layout.slotsOf(number, ReplicaRole.MEMBER, ReplicaRole.STAND_IN, ReplicaRole.RECEIVER))
       .reduce(eitherBits, noSlots(layout.slots));
   }
@@ -214,7 +218,9 @@ export class HandOvers {
   }
 
   #timeoutMs({ isShed, layout }: Batch): number {
-    return isShed && this.#mayShed(layout) ? SHED_MS_MAX : sealMs(this.links.all, this.links.leaseMs);
+    // On links that are only late, a seal that lasts waits for a replica that has stopped.
+    const hasBacklog = this.#wasCongested || this.links.all.some(({ delayMs }) => delayMs > QUEUED_MS_MAX);
+    return isShed && hasBacklog && this.#mayShed(layout) ? SHED_MS_MAX : sealMs(this.links.all, this.links.leaseMs);
   }
 
   #offer(batch: Batch, slots: SlotBits): void {
