@@ -35,9 +35,9 @@ export class SlowHandOvers {
   }
 
   /** False: the slow leader may have opened the slot again. A call goes back sooner if later it would be too late. */
-  isUnderWay(slot: Slot, former: NodeLink, msLeft = Infinity): boolean {
+  isUnderWay(slot: Slot, former: NodeLink, call?: { readonly level: number; readonly msLeft: number }): boolean {
     const { lastingMs } = former.roundTrip;
-    const spareMs = msLeft - CALL_ROUND_TRIPS * lastingMs;
+    const spareMs = call?.level ? call.msLeft - CALL_ROUND_TRIPS * lastingMs : Infinity;
     const roundTrips = spareMs > 0 && spareMs < 2 * SLACK_MS ? 1 : ROUND_TRIPS;
     return this.clock() - (this.#refusedAt.get(slot) ?? -Infinity) < roundTrips * lastingMs + SLACK_MS;
   }

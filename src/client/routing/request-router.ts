@@ -490,7 +490,8 @@ export class RequestRouter {
       return true;
     }
     if (!isMoved || link !== goal || former === undefined) return false;
-    if (!this.#handOvers.isUnderWay(slot, former, this.msLeft(call.deadlineAt))) return false;
+    if (!this.#handOvers.isUnderWay(slot, former, { level: call.level, msLeft: this.msLeft(call.deadlineAt) }))
+      return false;
     former.probe(true);
     // A sealed slot can still be read.
     if (!call.isWrite && call.attempts++ === 0 && !former.isDoubtful) this.#adopt(former, call);
