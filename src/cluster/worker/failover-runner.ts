@@ -163,8 +163,8 @@ export class FailoverRunner {
     const recipients = former === undefined || layout.view.next !== undefined ? neighbours : unheard(lastSets);
     return {
       neighbours,
-      // A bypassed member has led nothing, and the leaders of its writes are present.
-      recipients: recipients.filter((number) => memberOf(number)?.isBypassed !== true),
+      // A member that is bypassed for its drain has led nothing. A demoted one leads if all copies are demoted.
+      recipients: recipients.filter((number) => !memberOf(number)?.isBypassed || memberOf(number)?.isDemoted),
       isPartnerUnheard: neighbours.some((number) => layout.isPartner(slot, number) && isAskable(number)),
       isHolderAbsent: unheard(formerSet, layout.baseReplicaSet(slot)).some((one) => memberOf(one) && !canRespond(one)),
       isFencing: this.env.onPartition !== 'serve',
