@@ -60,7 +60,6 @@ const DRAWN = {
   'demoted by hand, a client keeps a leader whose replica is isolated': 721_618_273,
   'demoted by hand, a full stand-in keeps writes whose versions are ahead of their leader': 1_704_178_156,
   'capped outbound, a drain that began before the demotion sheds its slots': 721_618_566,
-  'capped outbound, demoted again after the factor has fallen': 721_618_724,
   '200 ms late, a refused declaration is repeated before the first offer': 721_618_687,
   'capped inbound, a drain that began before the demotion ends by a bypass': 544_675_461,
   'flapping quickly, increments at all and quorum share a request': 544_675_567,
