@@ -118,7 +118,7 @@ export class HandOvers {
     return layout.view.members
       .filter(({ number }) => number !== this.env.self.number)
       .filter(({ number }) => this.heartbeats.incarnationOf(number) === undefined || this.links.silentMsOf(number) > 0)
-      .map(({ number }) => layout.slotsOf(number, ReplicaRole.MEMBER, ReplicaRole.STAND_IN, ReplicaRole.RECEIVER))
+      .map(({ number }) => layout.slotsOf(number, ReplicaRole.MEMBER, ReplicaRole.RECEIVER))
       .reduce(eitherBits, noSlots(layout.slots));
   }
 
