@@ -68,6 +68,8 @@ const RELEASED: Record<string, string[]> = {
   'docs/performance.md': [],
   'docs/rebalancing.md': ['adding-and-draining-nodes'],
   'docs/reference/limits.md': [],
+  // The release notes of 0.4.0 link to it.
+  'docs/reference/redis-compatibility.md': [],
   'docs/regions.md': ['warnings-and-alerts'],
   'docs/runbooks.md': ['a-machine-died', 'clock-skew', 'failover', 'shutdown-and-restart', 'the-registry-was-lost'],
   'docs/start/install.md': [],
