@@ -146,8 +146,10 @@ export class KeyQueue extends StartedWrites {
       } else if (!isOwnWork && router.isOverdue(this.#deadlineOf(waiter))) fail(waiter, this.#lateError(draft));
     }
     this.#advance();
-    if (isOwnWork) return;
-    const late = this.#takeFollowers((follower) => router.isOverdue(this.#deadlineOf(follower)));
+    const late = this.#takeFollowers(
+      (follower) =>
+        (!isOwnWork || follower.draft.opcode === Opcode.GET) && router.isOverdue(this.#deadlineOf(follower)),
+    );
     for (const { reject, draft } of late) reject(this.#lateError(draft));
   }
 
@@ -196,10 +198,20 @@ export class KeyQueue extends StartedWrites {
 
   #releaseFollowers(): void {
     const { earliest } = this;
-    const isUploading = this.first?.isUpload === true;
+    const passedUntil = this.#followers === undefined ? 0 : this.#uploadsEnd();
     const isFree = ({ sequence, draft }: Follower) =>
-      sequence <= earliest || (isUploading && draft.opcode === Opcode.GET);
+      sequence <= earliest || (sequence < passedUntil && draft.opcode === Opcode.GET);
     for (const follower of this.#takeFollowers(isFree)) follower.proceed();
+  }
+
+  /** Reads before this sequence wait only for uploads, and may pass them. No read passes another write. */
+  #uploadsEnd(): number {
+    if (!this.first?.isUpload) return 0;
+    for (const { draft, state, steps, sequence } of this.#waiters ?? []) {
+      const isWrite = state !== 'gone' && draft.opcode !== Opcode.GET;
+      if (isWrite && steps?.madeAs === undefined && !this.parts.writer.isUpload(draft)) return sequence;
+    }
+    return Number.POSITIVE_INFINITY;
   }
 
   #takeFollowers(isWanted: (follower: Follower) => boolean): Follower[] {
@@ -241,7 +253,7 @@ export class KeyQueue extends StartedWrites {
         waiter.resolve(this.#send(draft, sequence));
       else
         waiter.resolve(
-          this.first?.isUpload ? this.parts.router.issue(draft) : this.#readBehind(draft, sequence, false),
+          sequence < this.#uploadsEnd() ? this.parts.router.issue(draft) : this.#readBehind(draft, sequence, false),
         );
     } catch (error) {
       fail(waiter, error as Error);
