@@ -47,6 +47,7 @@ const OBSTACLES: Readonly<Record<Obstacle, readonly [reason: string, remedy?: st
   change: ['another change is under way'],
   memory: ['the other nodes lack the memory to stand in', 'Add memory, or insist with henge demote NAME.'],
   'no-stand-in': ['no other node is left to stand in', 'Add a node.'],
+  'last-copy': ['the other copies of some of its keys are demoted too', 'Repair, promote or drain one of these nodes.'],
 };
 
 /** A newer node may name an obstacle that this release does not know. */

@@ -4,11 +4,13 @@
  * was.
  */
 import { backoffMs } from '../../protocol/index.js';
+import type { PublishedTable } from '../../ring/index.js';
 import { type Judgement, judge, type NodeJudgement, type SlowLink } from '../health/judgement.js';
 import {
   AUTO_DEMOTION,
   bypassObstacle,
   type Circumstances,
+  haveAllCopies,
   isLacked,
   lastingObstacle,
   loadObstacle,
@@ -53,6 +55,7 @@ export interface DemotionWish {
 
 interface Facts extends Circumstances {
   readonly leadership: LeadershipRecord | undefined;
+  readonly table: PublishedTable;
 }
 
 /** A member's recent past. */
@@ -151,13 +154,18 @@ export class Demotions {
       if (obstacle === undefined && this.#isDue(node, facts)) demoted.push(node.name);
       return obstacle;
     });
-    const bypassed = nodes
-      .filter(({ name, isManual }) => demoted.includes(name) && !bypassObstacle(demoted, isManual, facts))
-      .map(({ name }) => name);
+    const bypassed: string[] = [];
+    const ofBypasses = nodes.map(({ name, isManual, isBypassed }) => {
+      const together = [name, ...bypassed, ...(facts.current.bypassed ?? [])];
+      const isLast = !isBypassed && haveAllCopies(together, facts.table, facts);
+      const obstacle = bypassObstacle(demoted, isManual, facts) ?? (isLast ? 'last-copy' : undefined);
+      if (obstacle === undefined && demoted.includes(name)) bypassed.push(name);
+      return obstacle;
+    });
     const slow = nodes.filter(({ name, isSlow }) => isSlow && bypassed.includes(name)).map(({ name }) => name);
     this.wish = { demoted: demoted.sort(), bypassed, slow };
     return nodes.map((node, at) => {
-      const ofBypass = node.isDemoted ? bypassObstacle(demoted, node.isManual, facts) : undefined;
+      const ofBypass = node.isDemoted ? ofBypasses[at] : undefined;
       const isUnderWay = node.isBypassed || (node.isDemoted && facts.current.nextDemoted !== undefined);
       return { ...node, obstacle: isUnderWay ? null : (obstacles[at] ?? ofBypass ?? passingObstacle(facts) ?? null) };
     });

@@ -351,7 +351,7 @@ export class ControlPlane {
   }
 
   #judgeHealth(): void {
-    const facts = { ...this.#links, leadership: this.records.leadership };
+    const facts = { ...this.#links, leadership: this.records.leadership, table: this.#topology.table };
     if (this.#demotions.look(facts, this.env.monoMs())) this.#isSettled = false;
   }
 

@@ -1,4 +1,5 @@
 /** Why a slow member keeps its work; docs/operating/runbooks.md has the table. Pure. */
+import { type PublishedTable, readTable, TABLE_RANKS } from '../../ring/index.js';
 import { type AliveRecord, type BaseMember, type EpochRecord, participantsOf, type Vitals } from '../records.js';
 import { lowerMedian } from './judgement.js';
 
@@ -12,7 +13,8 @@ export type Obstacle =
   | 'absent'
   | 'change'
   | 'memory'
-  | 'no-stand-in';
+  | 'no-stand-in'
+  | 'last-copy';
 
 export const DEMOTION = 'demotion';
 export const AUTO_DEMOTION = 'auto-demotion';
@@ -79,6 +81,20 @@ export function bypassObstacle(
   const isFull = loadsOf(all).some(({ room }) => room === 'evicting');
   const rooms = others.map(({ name }) => all.alive.get(name)?.vitals?.room);
   return !isManual && (rooms.includes('none') || (rooms.includes('tight') && !isFull)) ? 'memory' : undefined;
+}
+
+/**
+ * Whether these members have all copies of some slot. Bypassing them all would be a failover to an empty stand-in,
+ * which must fetch the slot over their slow links, and may have no room for it.
+ */
+export function haveAllCopies(names: readonly string[], table: PublishedTable, all: Circumstances): boolean {
+  const numbers = new Set(all.current.base.filter(({ name }) => names.includes(name)).map(({ number }) => number));
+  if (numbers.size < all.rf) return false;
+  const rows = readTable(table);
+  for (let first = 0; first < rows.length; first += TABLE_RANKS) {
+    if (rows.subarray(first, first + all.rf).every((number) => numbers.has(number))) return true;
+  }
+  return false;
 }
 
 function loadsOf({ current, alive }: Circumstances): (BaseMember & Vitals)[] {
