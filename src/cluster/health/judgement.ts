@@ -10,8 +10,11 @@
  */
 import type { AliveRecord, Vitals } from '../records.js';
 import { CONGESTED_MS, SLOW_MS } from './link-meter.js';
+import { LISTED_MS } from './vitals.js';
 
 const SLOW_FACTOR = 4;
+/** Connections share a full interface by turns, so only the busiest has a backlog. The others are a few packets late. */
+const BESIDE_CONGESTED_MS = 2 * LISTED_MS;
 /** A demoted node stays slow down to this part of both limits. */
 const STILL_SLOW = 0.6;
 
@@ -51,11 +54,13 @@ export function judge(vitals: ReadonlyMap<string, Pick<Vitals, 'delays'>>, demot
 
   const nodes = new Map<string, NodeJudgement>();
   for (const name of names) {
-    const delayMs = lowerMedian(links.filter((link) => link.nodes.includes(name)))?.delayMs ?? 0;
+    const own = links.filter((link) => link.nodes.includes(name));
+    const delayMs = lowerMedian(own)?.delayMs ?? 0;
+    const msMin = own.some((link) => link.delayMs >= CONGESTED_MS) ? BESIDE_CONGESTED_MS : SLOW_MS;
     const usualMs = lowerMedian(links.filter((link) => !link.nodes.includes(name)))?.delayMs;
     const isSlow = demoted.includes(name)
-      ? delayMs >= STILL_SLOW * limitFor(usualMs ?? 0)
-      : delayMs >= limitFor(usualMs ?? delayMs);
+      ? delayMs >= STILL_SLOW * limitFor(usualMs ?? 0, msMin)
+      : delayMs >= limitFor(usualMs ?? delayMs, msMin);
     nodes.set(name, { isSlow, delayMs, usualMs: usualMs ?? 0 });
   }
   const others = links.filter((link) => !link.nodes.some((name) => nodes.get(name)?.isSlow));
@@ -71,4 +76,4 @@ export function isCongested(alive: ReadonlyMap<string, AliveRecord>, name: strin
   return delays.filter(({ peer, ms }) => peer === name && ms >= CONGESTED_MS).length > 1;
 }
 
-const limitFor = (usualMs: number): number => Math.max(SLOW_MS, SLOW_FACTOR * usualMs);
+const limitFor = (usualMs: number, msMin: number = SLOW_MS): number => Math.max(msMin, SLOW_FACTOR * usualMs);

@@ -8,7 +8,7 @@ import type { Vitals } from '../records.js';
 import { type LinkHealth, SLOW_MS } from './link-meter.js';
 
 /** Shorter delays are left out. */
-const LISTED_MS = 4;
+export const LISTED_MS = 4;
 const NOTABLE_FACTOR = 1.3;
 /** Workers report their processor time about once a second. */
 const RATE_MS = 3_000;
