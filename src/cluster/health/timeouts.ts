@@ -1,4 +1,5 @@
 /** Timeouts between nodes, from the measured round trip and the lease (docs/internals/replication.md#health). Pure. */
+import { SLOW_MS } from './link-meter.js';
 
 /** The retransmission timeout of a link (RFC 6298), and its delay. */
 export interface Timing {
@@ -26,12 +27,15 @@ export const probeMs = ({ rtoMs }: Timing, leaseMs: number): number => between(P
 export const UNMEASURED_PROBE_MS = 2 * PROBE_MS_MIN;
 
 /**
- * For the writes in flight of sealed slots. Waiting for a link beyond the limit would only make writes fail. With the
- * default lease, a write that meets the longest seal can still be repeated within the default deadline.
+ * For the writes in flight of sealed slots: two round trips. Clients ask a slow leader again after that time
+ * (client/routing/hand-overs.ts), so its link's measured delay counts, and not the timeout, which overshoots after a
+ * step. Waiting for a link beyond the limit would only make writes fail.
  */
 export function sealMs(links: readonly Timing[], leaseMs: number): number {
   const msMax = leaseMs / 4;
-  const waits = links.filter(({ delayMs }) => delayMs < msMax).map(({ rtoMs, delayMs }) => 2 * rtoMs + delayMs);
+  const waits = links
+    .filter(({ delayMs }) => delayMs < msMax)
+    .map(({ rtoMs, delayMs }) => (delayMs >= SLOW_MS ? 2 * delayMs + SEAL_MS_MIN : 2 * rtoMs + delayMs));
   return between(SEAL_MS_MIN, Math.max(0, ...waits), msMax);
 }
 

@@ -65,6 +65,7 @@ export class HandOvers {
   readonly #queues = new Map<number, SlotBits>();
   /** Slots whose seal did not drain take writes for at least as long as it lasted. */
   readonly #openUntilMs = new Map<number, number>();
+  #resetAtMs = -Infinity;
   #isPolling = false;
   #handed = 0;
   #congestedAtMs = -Infinity;
@@ -84,6 +85,7 @@ export class HandOvers {
     this.#batches.clear();
     this.#queues.clear();
     this.#openUntilMs.clear();
+    this.#resetAtMs = this.env.monoMs();
   }
 
   /** `mayBegin` false: only batches under way are finished. */
@@ -138,7 +140,9 @@ export class HandOvers {
     const queue = this.#queues.get(goal);
     const isReachable = goal === this.env.self.number || this.peers.linkTo(goal) !== undefined;
     if (queue === undefined || isNoSlot(queue) || this.#batches.has(goal) || !isReachable) return;
-    if (this.env.monoMs() < (this.#openUntilMs.get(goal) ?? 0)) return;
+    // An offer that arrives before its epoch is refused, and its slots have then taken no writes for a round trip.
+    const firstAtMs = this.links.of(goal)?.state === 'slow' ? this.#resetAtMs + TICK_MS / 2 : 0;
+    if (this.env.monoMs() < (this.#openUntilMs.get(goal) ?? firstAtMs)) return;
     const { native } = this.env;
     const sealed = this.#sheds(layout, goal)
       ? native.sealLagging(goal, queue)

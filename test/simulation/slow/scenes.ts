@@ -65,6 +65,10 @@ const DRAWN = {
   'flapping quickly, increments at all and quorum share a request': 544_675_567,
   'capped inbound, a sound node that is drained does not shed': 516_965_582,
   'late and demoted by hand, a write goes back in time when a seal is opened': 516_965_544,
+  'two nodes late, one of them keeps the slots whose copies they share': 311_963_439,
+  '200 ms late, a seal ends in time when a replica pauses': 311_963_275,
+  'capped outbound, with a backlog on only one link': 721_618_724,
+  'flapping quickly, the first offer does not overtake its epoch': 1_690_315_228,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [

@@ -6,7 +6,7 @@ import { LinkMeter } from '../../../src/cluster/health/link-meter.js';
 import { sealMs } from '../../../src/cluster/health/timeouts.js';
 import { type NodeFigures, VitalsMeter } from '../../../src/cluster/health/vitals.js';
 import { AliveRecord, EpochRecord, type LeadershipRecord, type Vitals } from '../../../src/cluster/index.js';
-import { buildSlotTable, withDemoted } from '../../../src/ring/index.js';
+import { buildSlotTable, publishTable, withDemoted } from '../../../src/ring/index.js';
 
 const times = <T>(count: number, value: T): T[] => new Array(count).fill(value);
 
@@ -57,6 +57,7 @@ describe('a link', () => {
   test('lengthens seals from its first late response, unless it is hopeless', () => {
     expect(sealMs([after(times(8, 1))], 3_000)).toBe(15);
     expect(sealMs([after([...times(8, 1), 200])], 3_000)).toBeGreaterThan(200);
+    expect(sealMs([after([1, 1, ...times(6, 200)])], 3_000)).toBe(415);
     expect(sealMs([after(times(8, 700))], 3_000)).toBe(750);
     expect(sealMs([after(times(8, 13_000))], 3_000)).toBe(15);
   });
@@ -75,6 +76,8 @@ test.each([
   ['a node that alone finds everybody slow', 'abc', { ca: 900, cb: 900 }, 'c', ''],
   ['two of five', 'abcde', { d: 200, e: 80 }, 'de', ''],
   ['one link', 'abc', { ab: 200 }, '', 'a,b'],
+  ['one congested link', 'abc', { ab: 2_000 }, '', 'a,b'],
+  ['a full interface with one busy link', 'abc', { ca: 2_000, cb: 15 }, 'c', ''],
   ['a uniform delay', 'abc', { a: 40, b: 40, c: 60 }, '', ''],
   ['a slow majority', 'abc', { a: 200, b: 200 }, '', ''],
   ['a zone 2 ms away', 'abc', { c: 2 }, '', ''],
@@ -107,6 +110,7 @@ describe('demotions', () => {
   class Cluster {
     readonly demotions = new Demotions();
     current = EpochRecord.parse({ epoch: 1, base });
+    table = publishTable(base, { slots: 64 });
     rf = 2;
     features = ['demotion', 'auto-demotion'];
     loads: Record<string, Partial<Vitals>> = {};
@@ -167,6 +171,24 @@ describe('demotions', () => {
     cluster.loads = { a: { room: 'tight' }, b: { room: 'evicting' } };
     cluster.run(5, { c: 200 });
     expect(cluster.demotions.wish.bypassed).toEqual(['c']);
+  });
+
+  test.each([
+    ['one of two nodes that have all copies of a slot', 'vwxyz', ['d'], 'last-copy'],
+    ['both nodes of a zone', 'xxyzzy', ['d', 'e'], null],
+  ])('bypass %s', (_, zones, bypassed, obstacle) => {
+    const members = [...zones].map((zone, at) => ({ name: 'abcdef'.charAt(at), number: at + 1, zone, weight: 1 }));
+    const { demotions, features } = new Cluster();
+    const recordOf = (name: string) =>
+      AliveRecord.parse({ name, incarnation: name, epoch: 1, syncedEpoch: 1, features });
+    const facts = {
+      current: EpochRecord.parse({ epoch: 1, base: members, demoted: ['d', 'e'] }),
+      alive: new Map(members.map(({ name }) => [name, recordOf(name)])),
+      leadership: { isAuto: false, demoted: ['d', 'e'] },
+    };
+    demotions.look({ ...facts, rf: 2, table: publishTable(members) }, 0);
+    expect(demotions.wish).toMatchObject({ demoted: ['d', 'e'], bypassed });
+    expect(demotions.health.nodes.at(-1)).toMatchObject({ name: 'e', obstacle });
   });
 
   test("rest on the peers' reports while the node has lost its lease", () => {
