@@ -101,6 +101,8 @@ const FOUND_ORDERS: readonly number[] = [
   1_933_957_683,
   // An append replaced a whole large value, because a replica lacked one of its chunks.
   1_933_957_690,
+  // A read passed a delete that waited behind an upload.
+  417_562_199, 918_223_492,
 ];
 
 /** These run with the channels, scripts or imports of their seeds. */
@@ -115,6 +117,8 @@ const FOUND_WITH_FEATURES: readonly number[] = [
   1_730_479_078,
   // A node crashed and started again within a millisecond.
   311_360_126,
+  // A publisher did not wait for a feed that was reset, and its worker died.
+  918_223_551,
 ];
 
 const FOUND_RESTARTS: readonly number[] = [

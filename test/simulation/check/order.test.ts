@@ -55,6 +55,7 @@ test('a read waits for an upload for half its deadline', () => {
   const upload = { ...set('a', { isLarge: true }), endedMs: 900 };
   expect(complaintsOf(upload, { ...get(), endedMs: 511 })).toEqual([]);
   expect(complaintsOf(upload, { ...get(), endedMs: 400 })).toHaveLength(1);
+  expect(complaintsOf(upload, { ...set('b'), endedMs: 901 }, { ...get(), endedMs: 531 })).toHaveLength(1);
 });
 
 test('a hedged read may lack an acknowledged write, but must not overtake one', () => {

@@ -6,7 +6,7 @@
  *   follows a set of branches. Any other failed write has no effect.
  * - A read may see a write that was made before the read ended. It may miss a large or tagged value that such a write
  *   replaces.
- * - A read may stop waiting for an upload after half its deadline, and so for the writes behind that.
+ * - A read may stop waiting for an upload after half its deadline, but for no other write.
  * - Hedged and degraded reads, and those from an isolated node, may lack acknowledged writes.
  *
  * Nothing excuses a lost write, so runs with failovers must write at `quorum` or `all`.
@@ -158,10 +158,11 @@ class Replay {
   /** `write` is the oldest one that the read has not seen. */
   #mayLack(read: OrderedCall, write: OrderedCall): boolean {
     const halfwayMs = read.beganMs + read.deadlineMs / 2 - ROUNDING_MS;
-    const isUploading = this.steps.some(
-      ({ call, action }) => call.number < read.number && itemOf(action)?.isLarge && call.endedMs >= halfwayMs,
+    const unseen = this.steps.filter(({ call }) => write.number <= call.number && call.number < read.number);
+    const lacksOnlyUploads = unseen.every(
+      ({ call, action }) => isRead(action) || call.outcome !== 'ok' || itemOf(action)?.isLarge,
     );
-    if (isUploading && Math.min(read.endedMs, write.endedMs) >= halfwayMs) return true;
+    if (lacksOnlyUploads && Math.min(read.endedMs, write.endedMs) >= halfwayMs) return true;
 
     // A call outlasts its acknowledgement if it has other keys, markers or chunks to see to.
     const mayEndLate = write.actions.length > 1 || this.steps.some(({ action }) => hasParts(itemOf(action)));
