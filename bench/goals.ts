@@ -18,6 +18,15 @@ const performance = (bound: Bound): Goal => ({ kind: 'performance', bound });
 /** For lost, stale or failed calls, and the like. */
 const NONE = correctness(valueAtMost(0));
 
+/**
+ * A read waits for its client's earlier write of the key (docs/concepts/guarantees.md#order-of-calls), so whether it
+ * meets its deadline depends on how soon writes resume. No other read may fail on any machine.
+ */
+const readsWhileWritesWait = (id: string): [string, Goal][] => [
+  [`${id}.failedReads`, performance(valueAtMost(0))],
+  [`${id}.failedFreeReads`, NONE],
+];
+
 const GOALS: ReadonlyMap<string, Goal> = new Map([
   ['client.inflight64', performance(ratioAtLeast(3.5))],
   ['client.inflight512', performance(ratioAtLeast(6))],
@@ -94,13 +103,13 @@ const GOALS: ReadonlyMap<string, Goal> = new Map([
   ['stampede.slowest', performance(valueAtMost(260))],
   ['stampede.killed.loads', correctness(valueAtMost(2))],
   ['stampede.killed.failed', NONE],
-  ['failover.kill.failedReads', NONE],
+  ...readsWhileWritesWait('failover.kill'),
   ['failover.kill.resumed', performance(valueAtMost(4_000))],
   ['failover.kill.lost.quorum', NONE],
-  ['failover.kill.etcd.failedReads', NONE],
+  ...readsWhileWritesWait('failover.kill.etcd'),
   ['failover.kill.etcd.resumed', performance(valueAtMost(1_000))],
   ['failover.kill.etcd.lost.quorum', NONE],
-  ['failover.kill.etcd.coordinator.failedReads', NONE],
+  ...readsWhileWritesWait('failover.kill.etcd.coordinator'),
   ['failover.kill.etcd.coordinator.resumed', performance(valueAtMost(1_000))],
   ['failover.kill.etcd.coordinator.lost.quorum', NONE],
   ['failover.two.epochs', performance(valueAtMost(1))],
@@ -114,7 +123,7 @@ const GOALS: ReadonlyMap<string, Goal> = new Map([
   ['failover.etcd.serve.failedWrites', NONE],
   ['failover.etcd.serve.lost', NONE],
   ['failover.etcd.serve.failoverAfter', performance(valueAtMost(6_000))],
-  ['failover.etcd.fence.failedReads', NONE],
+  ...readsWhileWritesWait('failover.etcd.fence'),
   ['failover.etcd.fence.lost', NONE],
   ['failover.etcd.fence.stopped', correctness(valueAtMost(3_000))],
   ['failover.etcd.fence.resumed', performance(valueAtMost(5_000))],

@@ -101,10 +101,12 @@ async function etcdFigures(context: Context, onPartition: 'serve' | 'fence'): Pr
 }
 
 function callFigures(id: string, rounds: readonly Played[], faultPhase: string): Measurement[] {
-  const count = (name: 'failedReads' | 'failedWrites') => sum(rounds.map(({ total }) => total((phase) => phase[name])));
+  const count = (name: 'failedReads' | 'failedFreeReads' | 'failedWrites') =>
+    sum(rounds.map(({ total }) => total((phase) => phase[name])));
   return [
     figure(`${id}.rate`, 'requests/s', Math.min(...rounds.map(({ phase }) => ratePerSecond(phase(faultPhase))))),
     figure(`${id}.failedReads`, 'reads', count('failedReads')),
+    figure(`${id}.failedFreeReads`, 'reads', count('failedFreeReads')),
     figure(`${id}.failedWrites`, 'writes', count('failedWrites')),
   ];
 }

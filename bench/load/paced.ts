@@ -66,6 +66,8 @@ export interface Phase {
   /** Reads that found no value. */
   readonly misses: number;
   readonly failedReads: number;
+  /** Those of them that had no earlier write of their key to wait for. */
+  readonly failedFreeReads: number;
   readonly failedWrites: number;
   /** Reads that replicas served, because the leader did not. */
   readonly degraded: number;
@@ -255,6 +257,7 @@ export class PacedLoad {
   async #read(key: number): Promise<boolean> {
     const begunAtMs = performance.now();
     const judge = this.#ledger.beginRead(key);
+    const isFree = this.#isWriting[key] === 0;
     try {
       const found = await this.#client.get(this.#names[key] ?? '');
       if (found === undefined) this.#recorder.misses++;
@@ -262,6 +265,7 @@ export class PacedLoad {
       return true;
     } catch (error) {
       this.#recorder.failedReads++;
+      if (isFree) this.#recorder.failedFreeReads++;
       this.#recorder.met('read', error);
       return false;
     }
@@ -281,6 +285,7 @@ class Recorder {
   misses = 0;
   degraded = 0;
   failedReads = 0;
+  failedFreeReads = 0;
   failedWrites = 0;
   notIssued = 0;
   #staleReads = 0;
@@ -339,6 +344,7 @@ class Recorder {
       misses: this.misses,
       degraded: this.degraded,
       failedReads: this.failedReads,
+      failedFreeReads: this.failedFreeReads,
       failedWrites: this.failedWrites,
       staleReads: this.#staleReads,
       readMs: summary(this.#readTimes),
