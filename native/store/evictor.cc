@@ -18,7 +18,7 @@ constexpr uint32_t DOUBTED = 4;
 // A store with fewer regions for each worker is cramped: they would hold over a sixth of it. Protected copies may take
 // 60 %, the index a tenth, and the largest value with its predecessor a seventh.
 constexpr uint32_t REGIONS_PER_WORKER_MIN = 24;
-// So many workers fit into the smallest arena of a node.
+// The number of workers that fit into the smallest arena of a node.
 constexpr uint32_t FEW_WORKERS = 4;
 using Circle = Eligibility::Circle;
 

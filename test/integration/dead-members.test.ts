@@ -96,7 +96,7 @@ describe('a member that dies for good', () => {
     await init(...[...'abcde'].map((name, at) => `${name}=192.0.2.${at + 1}`));
     const { steps } = JSON.parse((await init('--forget', 'c,d')).stdout) as { steps: string[] };
     const [, ...step] = steps.find((line) => line.startsWith('henge remove'))?.split(' ') ?? [];
-    // Of the two, only c is still a member.
+    // Only c is still a member.
     await using cluster = await TestCluster.start('abc', ...QUICK, '--grace=10m');
     await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 5_000 });
     const run = (words: string[]) => henge([...words, '--seeds', cluster.node('a').address]);

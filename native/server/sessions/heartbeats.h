@@ -96,7 +96,7 @@ class Heartbeats {
   bool hasBegun() const { return incarnation_.has_value(); }
   void linkUp(int32_t connection, uint16_t node);
   void disconnect(int32_t connection);
-  // Of the link's last few heartbeats; 0: none got a response.
+  // The shortest round trip of the link's last few heartbeats; 0: none got a response.
   uint64_t shortestRoundTripNs(int32_t connection) const {
     const auto found = outbound_.find(connection);
     return found == outbound_.end() || !found->second.hasResponded ? 0 : found->second.clock.best().roundTripNs;
