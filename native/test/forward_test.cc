@@ -338,8 +338,17 @@ TEST("a lost purge of thousands of keys in one slot is repeated") {
   CHECK_TEXT(mesh.other("EXISTS" + keys), ":0");
 }
 
-TEST("a delete that has lost only its response succeeds, and a set does not come back after a flush") {
-  CHECK_TEXT(Losing("SET k v", "DEL k", true).failOver(), ":0");
+TEST("a delete that has lost only its response does not reply that there was nothing to delete") {
+  for (const auto& [before, lost] : {std::pair{"SET k v", "DEL k"},
+                                     {"SET k v", "PEXPIRE k -1"},
+                                     {"HSET k f 1", "HDEL k f"},
+                                     {"HSET k f 1 g 1", "HDEL k f"},
+                                     {"ZADD k 1 m", "ZREM k m"}})
+    CHECK(contains(Losing(before, lost, true).failOver(), "may have been applied"));
+  CHECK_TEXT(Losing("SET k v; DEL k", "DEL k", false).failOver(), ":0");
+}
+
+TEST("a lost set does not come back after a flush") {
   Losing mesh("PING", "SET k v", true);
   CHECK_TEXT(mesh.other("FLUSHALL"), "+OK");
   CHECK(contains(mesh.failOver(), "may have been applied"));
@@ -384,9 +393,10 @@ TEST("reads before a lost delete are repeated with it, and never show its first 
                                       {"MULTI; EXISTS k; STRLEN k; UNLINK k; EXEC", "[:1,:1,:1]"}}) {
     for (const bool hasRun : {false, true}) {
       Losing mesh("SET k v", lost, hasRun);
-      CHECK(contains(mesh.failOver(), hasRun ? "the read has no result" : replies));
+      const std::string heard = mesh.failOver();
+      CHECK(contains(heard, hasRun ? "may have been applied" : replies) && !contains(heard, "(nil)"));
       CHECK_TEXT(mesh.other("GET k"), "(nil)");
-      CHECK(mesh.host(1).engine.counts().redisWrites.repeated == 1);
+      CHECK(mesh.host(1).engine.counts().redisWrites.repeated == (hasRun ? 0 : 1));
     }
   }
   CHECK_TEXT(Losing("HSET h f 1", "HGETALL h; DEL h", false).failOver(), "[f,1]; :1");

@@ -6,8 +6,9 @@
 //
 //   .unless-newer VERSION   takes back the changes of keys that were written since then, and gives their number
 //
-// A later write may rest on the old value, as EXPIRE does, so the client then gets an error. It also does if the leader
-// is of a release without the guard, which refuses the whole task.
+// A later write may rest on the old value, as EXPIRE does, so the client then gets an error. It also does if the first
+// try may have deleted a key, since the reply's count is then unknown, and if the leader is of a release without the
+// guard, which refuses the whole task.
 //
 // The version is the forwarder's estimate of the first leader's clock. Only idempotent commands are repeated, so that a
 // wrong estimate cannot make anything count twice.
@@ -44,7 +45,7 @@ std::string takeRepeatedResults(std::string_view commands, Trust trust, std::str
 std::optional<size_t> keysOfRepeat(std::string_view commands);
 void appendGuard(std::string* commands, const Version& firstTry);
 void unlessNewer(Transaction& keys, const Words& words, Results results);
-// Whether the results of a repeat show that its guard took nothing back.
+// Whether the results of a repeat show that its guard found no key written since.
 bool isRepeatComplete(std::string_view results);
 
 }  // namespace henge::redis

@@ -22,6 +22,12 @@ constexpr uint64_t STEP_NS = 4;
 // The error of an estimate of another node's clock, as in a version: it comes from readings in whole milliseconds.
 constexpr uint64_t CLOCK_ERROR = uint64_t{1} << 16;
 
+// Whether an earlier try may have left this tombstone. A reply of 0 would then deny that the command deleted anything.
+bool mayBeOwnDelete(const Version& tombstone, const Version& madeAt, const Version& firstTry) {
+  const bool isOfRepeat = madeAt.time != tombstone.time;
+  return isOfRepeat ? madeAt.time == firstTry.time : tombstone.time + CLOCK_ERROR >= firstTry.time;
+}
+
 // A hash is its fields and values as words, in the order in which they were added. False: the bytes are no such list.
 bool countFields(std::string_view bytes, size_t* fields) {
   std::string_view word;
@@ -213,6 +219,7 @@ bool Transaction::spareNewer(const Version& firstTry) {
       tally()++;
       return true;
     }
+    if (!stored.seen.exists && mayBeOwnDelete(stored.seen.version, madeAt, firstTry)) tally()++;
     if (!key.seen) key.seen = stored.seen;
     // A delete may replace the tombstone of a later one, and then stands for both.
     key.firstTry = {std::max(firstTry.epoch, madeAt.epoch), std::max(firstTry.time, madeAt.time), 0};
