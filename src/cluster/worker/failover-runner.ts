@@ -10,10 +10,10 @@
  * other node asks for everything.
  *
  * How long it waits. Silent nodes get a second, and the former leader also its round trips. While the slot is not
- * covered, a node that was in sync waits for present members as long as a lease lasts. A slow link that still carries
- * data gets longer, and that of the former leader even if the slot is covered: its writes at `one` are still on their
- * way. Absent members get a second to return. That second runs on through later epochs, while a node that is asked
- * again gets its whole time again.
+ * covered, a node waits for present members as long as a lease lasts, if it was in sync or has yet to measure them. A
+ * slow link that still carries data gets longer, and that of the former leader even if the slot is covered: its writes
+ * at `one` are still on their way. Absent members get a second to return. That second runs on through later epochs,
+ * while a node that is asked again gets its whole time again.
  *
  * No quorum is served for a while (MERGING) in a slot in doubt, until a majority was asked. The same holds in clusters
  * of four copies and more, where the merged items may be on too few nodes for a majority, until catch-up has brought
@@ -183,7 +183,7 @@ export class FailoverRunner {
     if (links.silentMsOf(number) >= leaseMs) return 0;
     if (links.wasSlow(number)) return SLOW_LINK_LEASES * leaseMs;
     const wasInSync = copies.get(this.env.self.number)?.wasInSync === true;
-    return wasInSync && !isCovered ? leaseMs : failoverWaitMs(links.of(number), leaseMs);
+    return (wasInSync || links.isNew(number)) && !isCovered ? leaseMs : failoverWaitMs(links.of(number), leaseMs);
   }
 
   #ask({ epoch }: Layout, asking: readonly Inquiry[], decisions: ReadonlyMap<Inquiry, Decision>): void {

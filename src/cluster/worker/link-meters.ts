@@ -59,6 +59,11 @@ export class LinkMeters {
     return this.env.monoMs() - (this.#peers.get(number)?.slowAtMs ?? -Infinity) < this.leaseMs;
   }
 
+  /** Whether no heartbeat has had a response yet, so that the link may be slow. */
+  isNew(number: number): boolean {
+    return (this.of(number)?.roundTripMs ?? null) === null && this.silentMsOf(number) === 0;
+  }
+
   reset(): void {
     this.#peers = new Map();
   }

@@ -69,6 +69,7 @@ const DRAWN = {
   '200 ms late, a seal ends in time when a replica pauses': 311_963_275,
   'capped outbound, with a backlog on only one link': 721_618_724,
   'flapping quickly, the first offer does not overtake its epoch': 1_690_315_228,
+  '700 ms late, a leader that restarts empty waits for a link that it has not measured': 2_133_663_356,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [
