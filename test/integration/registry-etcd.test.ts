@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
 import { Etcd } from '../../rig/etcd.js';
 import { scratch } from '../../rig/folders.js';
 import { FaultProxy } from '../../rig/network/index.js';
@@ -334,6 +335,14 @@ describe.skipIf(!isEtcdInstalled)('a registry in an etcd of three members', () =
     const words = authority.wordsFor(authority.issue('a'));
     const registry = [`--secret-file=${folder.path}/secret`, `--registry=etcd:${etcd.secureUrl}`];
     await using _ = await TestDaemon.start(folder.path, ...registry, ...words);
+
+    using elsewhere = scratch();
+    const stranger = new TestAuthority(elsewhere.path);
+    const { cert, key } = stranger.issue('b');
+    const tls = { HENGE_TLS_CERT: cert, HENGE_TLS_KEY: key, HENGE_TLS_CA: stranger.file };
+    const settings = { ...tls, HENGE_REGISTRY: `etcd:${etcd.secureUrl}`, HENGE_SECRET_FILE: `${folder.path}/secret` };
+    const { stdout } = await henge(['doctor', '--machine-only'], settings);
+    expect(stdout).toContain('Make etcd and the node trust');
   });
 
   test('accepts a user, who signs in again when the users have changed', async () => {
