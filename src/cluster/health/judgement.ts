@@ -56,7 +56,8 @@ export function judge(vitals: ReadonlyMap<string, Pick<Vitals, 'delays'>>, demot
   for (const name of names) {
     const own = links.filter((link) => link.nodes.includes(name));
     const delayMs = lowerMedian(own)?.delayMs ?? 0;
-    const msMin = own.some((link) => link.delayMs >= CONGESTED_MS) ? BESIDE_CONGESTED_MS : SLOW_MS;
+    const unexplained = own.filter((link) => link.nodes.every((end) => end === name || !demoted.includes(end)));
+    const msMin = isSaturated(unexplained.map((link) => link.delayMs)) ? BESIDE_CONGESTED_MS : SLOW_MS;
     const usualMs = lowerMedian(links.filter((link) => !link.nodes.includes(name)))?.delayMs;
     const isSlow = demoted.includes(name)
       ? delayMs >= STILL_SLOW * limitFor(usualMs ?? 0, msMin)
@@ -75,5 +76,8 @@ export function isCongested(alive: ReadonlyMap<string, AliveRecord>, name: strin
   const delays = [...alive.values()].flatMap(({ vitals }) => vitals?.delays ?? []);
   return delays.filter(({ peer, ms }) => peer === name && ms >= CONGESTED_MS).length > 1;
 }
+
+const isSaturated = (delays: readonly number[]): boolean =>
+  delays.length > 1 && Math.max(...delays) >= CONGESTED_MS && Math.min(...delays) >= BESIDE_CONGESTED_MS;
 
 const limitFor = (usualMs: number, msMin: number = SLOW_MS): number => Math.max(msMin, SLOW_FACTOR * usualMs);

@@ -78,6 +78,7 @@ test.each([
   ['one link', 'abc', { ab: 200 }, '', 'a,b'],
   ['one congested link', 'abc', { ab: 2_000 }, '', 'a,b'],
   ['a full interface with one busy link', 'abc', { ca: 2_000, cb: 15 }, 'c', ''],
+  ['a congested link beside a late and a quick one', 'abcd', { ca: 2_000, cb: 15 }, '', 'a,c'],
   ['a uniform delay', 'abc', { a: 40, b: 40, c: 60 }, '', ''],
   ['a slow majority', 'abc', { a: 200, b: 200 }, '', ''],
   ['a zone 2 ms away', 'abc', { c: 2 }, '', ''],
