@@ -149,7 +149,7 @@ const MACHINE: readonly ((config: Config) => Finding | Finding[] | Promise<Findi
       if (error instanceof ConfigError) return { level: 'problem', text: error.message };
       const { message } = error as Error;
       const forEtcd = /certificate|unknown ca/i.test(message)
-        ? "Make etcd and the node trust each other's authority. etcd reads a new one only when it restarts."
+        ? "Make etcd and the node trust each other's authority (--tls-ca). etcd reads a new one only at its start."
         : 'Start etcd, or open its port to this machine; nodes wait for it.';
       const remedy =
         location.kind === 'kubernetes'
@@ -271,7 +271,7 @@ const CLUSTER: readonly ((report: AssessedCluster) => readonly Finding[])[] = [
     return short.map(({ name }) => ({
       level: 'warning',
       text: `${name} evicts items, and most reads find nothing`,
-      remedy: 'Give it more --memory, or the cluster another node.',
+      remedy: 'See with henge usage whether more --memory, or another node, would help.',
     }));
   },
 ];

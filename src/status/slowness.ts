@@ -121,6 +121,10 @@ function nodeFindings(node: NodeHealth): SlownessFinding[] {
     const text = `${name} was slow, and stays demoted until it has been well for a while`;
     return warning('slow-node', text, 'To end the wait, run henge promote NAME.');
   }
+  if (isDemoted && obstacle === 'last-copy') {
+    const text = `${name} is demoted, but still leads slots, because ${obstacleText(obstacle)}`;
+    return warning('node-warning', text, 'Promote or drain one of these nodes.');
+  }
   if (isDemoted || obstacle === null || obstacle === 'change') return [];
   const text = `${name} is to be demoted, but ${obstacleText(obstacle)}`;
   return warning('node-warning', text, 'To withdraw the request, run henge promote NAME.');

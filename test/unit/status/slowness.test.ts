@@ -43,6 +43,7 @@ test.for([
   [{ obstacle: 'old-release' }, 'not demoted, because a member runs an older release'],
   [{ isSlow: false, isDemoted: true }, 'c was slow, and stays demoted'],
   [{ isSlow: false, isManual: true, obstacle: 'absent' }, 'c is to be demoted, but a member is away'],
+  [{ isSlow: false, isManual: true, isDemoted: true, obstacle: 'last-copy' }, 'c is demoted, but still leads slots'],
 ] as const)('the finding for %j says what the cluster did, or why it did not', ([node, text]) => {
   const findings = slownessFindings(membersOf(judged(node)));
   expect(findings).toMatchObject([{ nodes: ['c'], text: expect.stringContaining(text) }]);
