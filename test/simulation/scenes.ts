@@ -239,6 +239,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     'found: former stand-ins keep their items while the leader is silent',
     () => simulate({ ...seedWorldOf(721_618_329), hasDemotions: true }),
   ],
+  [
+    'found: a worker that starts during a failover asks the stopping leader',
+    () => simulate({ ...seedWorldOf(2_072_760_517), hasDemotions: true }),
+  ],
   ...FOUND_ORDERS.map((seed): [string, Scene] => [
     `found: order, seed ${seed}`,
     () => simulateOrder(orderPlotOf(seed)),

@@ -158,7 +158,10 @@ export class FailoverRunner {
     const unheard = (...replicaSets: (readonly number[])[]) =>
       [...new Set(replicaSets.flat())].filter((one) => !copies.has(one));
     const [formerSet, present] = [former?.votersIn(slot) ?? [], layout.presentIn(slot)];
-    const lastSets = [...formerSet, ...(former?.comingReplicaSet(slot) ?? [])];
+    // A new worker does not know the former epoch, in which any holder that is stopping may have led.
+    const lastSets = former
+      ? [...formerSet, ...former.comingReplicaSet(slot)]
+      : layout.baseReplicaSet(slot).filter((number) => memberOf(number)?.isResting);
     const neighbours = unheard(present, lastSets);
     const recipients = former === undefined || layout.view.next !== undefined ? neighbours : unheard(lastSets);
     return {
