@@ -93,9 +93,9 @@ export class HandOvers {
     this.isDue = false;
     const { layout, sets } = survey;
     if (layout.view.next === undefined) return;
-    // One congested link may be the fault of its other end.
+    // One congested link may be the fault of its other end, unless this node is known to be slow.
     const congested = this.links.all.filter(({ delayMs }) => delayMs >= CONGESTED_MS).length;
-    if (congested > (this.#wasCongested ? 0 : 1)) this.#congestedAtMs = this.env.monoMs();
+    if (congested > (this.#wasCongested || this.#isDemoted(layout) ? 0 : 1)) this.#congestedAtMs = this.env.monoMs();
     const toGo = bothBits(survey.sets.led, handOversOf(survey, this.env.self.number));
     const given = bothBits(toGo, sets.flagged(SlotFlag.GIVEN));
     const sealed = withoutBits(bothBits(toGo, sets.flagged(SlotFlag.SEALED)), given);
@@ -152,10 +152,13 @@ export class HandOvers {
   }
 
   #sheds(layout: Layout, goal: number): boolean {
-    const { isDemotion, isCancelled, members } = layout.view;
-    const isDemoted = members.some((member) => member.number === this.env.self.number && member.isDemoted);
+    const { isDemotion, isCancelled } = layout.view;
     const isSlow = (this.links.of(goal)?.state ?? 'well') !== 'well';
-    return !isCancelled && (!isDemotion || (isDemoted && isSlow)) && this.#mayShed(layout);
+    return !isCancelled && (!isDemotion || (this.#isDemoted(layout) && isSlow)) && this.#mayShed(layout);
+  }
+
+  #isDemoted({ view }: Layout): boolean {
+    return view.members.some(({ number, isDemoted }) => number === this.env.self.number && isDemoted);
   }
 
   #mayShed(layout: Layout): boolean {
