@@ -203,7 +203,9 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
       world.violation(error instanceof Error ? (error.stack ?? error.message) : String(error));
       history = [];
     }
-    if (faults.names.every((name) => HARMLESS.has(name))) world.violations.push(...checkStops(history));
+    // "Enough nodes must remain for the level", and one of two is no quorum.
+    const isQuorumLeft = world.options.nodes > 2 || !faults.names.includes('node stopped');
+    if (isQuorumLeft && faults.names.every((name) => HARMLESS.has(name))) world.violations.push(...checkStops(history));
     if (isPlanned && !options.hasDemotions) world.violations.push(...checkCulprits(world.demotions, []));
     // Cuts and pauses destroy nothing, so the newest write must win in the end, also without replicas.
     const registers = history.filter(({ key }) => key.startsWith('q'));
