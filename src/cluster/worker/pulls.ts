@@ -16,7 +16,7 @@ import type { WorkerEnv } from './env.js';
 import { ItemStream, type StreamEnd } from './item-stream.js';
 import { CoverageForm, type PullResponse, pullResponse, readPull, staleResponse } from './peer-frames.js';
 import type { Peers } from './peers.js';
-import { bothBits, countSlots, earliestOf, eitherBits, hasSlot, slotsOf, withoutBits } from './slot-bits.js';
+import { bothBits, countSlots, earliestOf, eitherBits, hasSlot, isNoSlot, slotsOf, withoutBits } from './slot-bits.js';
 import { SlotSets } from './survey.js';
 
 /** PULLs that are served at once; others get BUSY. This is enough for two from each of 16 nodes. */
@@ -58,6 +58,9 @@ export class Pulls {
     const hasPriority = this.env.self.number > frame.nodeNumber;
     const slotsLed = bothBits(wanted.slots, claimed(sets, hasPriority));
     const held = { heldUntilMs: earliestOf(slotsInSync, heldUntilMs), slotsInSync, slotsLed };
+    // The other node will yield all these slots. It needs no items, which might wait behind the link's backlog.
+    if (isNoSlot(withoutBits(wanted.slots, withoutBits(sets.led, sets.flagged(SlotFlag.GIVEN)))))
+      return pullResponse(frame.requestId, { ...held, coverage: this.#coverageFor({ ...wanted, frame }, slotsInSync) });
     const stream = new ItemStream(this.env, {
       link,
       epoch,
@@ -97,7 +100,7 @@ export class Pulls {
     else this.#respond(pull, textFrame(Status.BUSY, requestId, `not all items could be sent: ${end}`));
   }
 
-  #coverageFor({ slots, coverageForm, sinceMs, frame }: Pull, slotsInSync: SlotBits): Buffer {
+  #coverageFor({ slots, coverageForm, sinceMs, frame }: Omit<Pull, 'stream'>, slotsInSync: SlotBits): Buffer {
     if (coverageForm === CoverageForm.NONE) return Buffer.alloc(0);
     const bytes = this.env.native.coverage(slots);
     // A node without a watermark judges by the floors, unless it lags so far that they say too little.

@@ -71,6 +71,7 @@ const DRAWN = {
   'flapping quickly, the first offer does not overtake its epoch': 1_690_315_228,
   '700 ms late, a leader that restarts empty waits for a link that it has not measured': 2_133_663_356,
   'capped outbound, its only busy link is shed until the catch-up has ended': 2_072_760_474,
+  'capped inbound, it learns at once that it has handed slots over in an earlier epoch': 2_072_760_469,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [
