@@ -43,6 +43,13 @@ beforeAll(async () => {
 
 const settle = (): Promise<void> => us.catchUp(eu, '');
 
+/** Until the follower has reported again, its last gap would pass for the next one. */
+async function cutAndOverflow(): Promise<void> {
+  await expect.poll(async () => (await eu.status()).followers[0]?.backlogBytes, LONG_TIMEOUT).toBeTypeOf('number');
+  proxy.cut();
+  await eu.overflowLog('');
+}
+
 async function keysOf({ cache }: TestRegion, prefix: string): Promise<string[]> {
   const keys: string[] = [];
   for await (const key of cache.scan({ prefix })) keys.push(String(key));
@@ -96,8 +103,7 @@ describeBuilds([TODAY, ...RELEASES.filter(({ name }) => name !== '82fccb06')], '
 
     const gaps = (await us.status()).follows[0]?.gaps ?? 0;
     await us.cache.set('plain', 1, { local: true });
-    proxy.cut();
-    await eu.overflowLog('');
+    await cutAndOverflow();
     await expect.poll(() => us.cache.get('plain'), LONG_TIMEOUT).toBeUndefined();
     await expectKept();
     proxy.mend();
@@ -114,8 +120,7 @@ test('a chunked session in an inner namespace survives a gap beyond the limit on
   await store.set('large', { cookie: {}, user: 'ada', cart: 'tea '.repeat(300_000) });
   const gaps = (await us.status()).follows[0]?.gaps ?? 0;
   await us.cache.set('plain', 1, { local: true });
-  proxy.cut();
-  await eu.overflowLog('');
+  await cutAndOverflow();
   await expect.poll(() => us.cache.get('plain'), LONG_TIMEOUT).toBeUndefined();
   proxy.mend();
   await us.hasGaps(gaps + 1);
