@@ -127,7 +127,12 @@ export class HandOvers {
   /** Goes on with hand-overs that a former maintenance worker, or a lost link, left half done. */
   #takeUp(layout: Layout, sealed: SlotBits, offered: SlotBits): void {
     let orphans = sealed;
-    for (const batch of this.#batches.values()) orphans = withoutBits(orphans, batch.sealed);
+    for (const batch of [...this.#batches.values()]) {
+      orphans = withoutBits(orphans, batch.sealed);
+      // Another worker opens the seals of one that stands still, and a shed batch would wait a minute for them.
+      const isOpened = batch.isShed && isNoSlot(bothBits(batch.sealed, sealed)) && isNoSlot(batch.given);
+      if (isOpened) this.#drop(batch);
+    }
     if (!isNoSlot(orphans)) this.env.native.unseal(orphans, false);
     for (const [goal, slots] of layout.goalSlots) {
       const given = bothBits(offered, slots);
