@@ -16,7 +16,17 @@ import type { WorkerEnv } from './env.js';
 import { ItemStream, type StreamEnd } from './item-stream.js';
 import { CoverageForm, type PullResponse, pullResponse, readPull, staleResponse } from './peer-frames.js';
 import type { Peers } from './peers.js';
-import { bothBits, countSlots, earliestOf, eitherBits, hasSlot, isNoSlot, slotsOf, withoutBits } from './slot-bits.js';
+import {
+  bothBits,
+  countSlots,
+  earliestOf,
+  eitherBits,
+  filterSlots,
+  hasSlot,
+  isNoSlot,
+  slotsOf,
+  withoutBits,
+} from './slot-bits.js';
 import { SlotSets } from './survey.js';
 
 /** PULLs that are served at once; others get BUSY. This is enough for two from each of 16 nodes. */
@@ -105,7 +115,10 @@ export class Pulls {
     const bytes = this.env.native.coverage(slots);
     // A node without a watermark judges by the floors, unless it lags so far that they say too little.
     if (sinceMs > 0 || this.isDemoted(frame.nodeNumber)) {
-      const forgotten = withoutBits(this.env.native.forgottenSince(sinceMs), slotsInSync);
+      // A replica with its leader's watermark is as good as one in sync, as for the asking node itself (inquiries.ts).
+      const { heldUntilMs } = this.env.native.reigns();
+      const unproven = withoutBits(this.env.native.forgottenSince(sinceMs), slotsInSync);
+      const forgotten = filterSlots(unproven, (slot) => heldUntilMs[slot] === 0);
       for (const [index, slot] of [...slotsOf(slots)].entries()) if (hasSlot(forgotten, slot)) markOutrun(bytes, index);
     }
     return coverageForm === CoverageForm.PLAIN ? bytes.subarray(0, countSlots(slots) * COVERAGE_BYTES) : bytes;

@@ -72,6 +72,8 @@ const DRAWN = {
   '700 ms late, a leader that restarts empty waits for a link that it has not measured': 2_133_663_356,
   'capped outbound, its only busy link is shed until the catch-up has ended': 2_072_760_474,
   'capped inbound, it learns at once that it has handed slots over in an earlier epoch': 2_072_760_469,
+  'capped outbound, slots that were opened during its pause are shed again': 1_273_535_929,
+  'capped inbound, its full copy counts when a leader dies at the end of the bypass': 1_273_535_764,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [
