@@ -243,6 +243,10 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     'found: a worker that starts during a failover asks the stopping leader',
     () => simulate({ ...seedWorldOf(2_072_760_517), hasDemotions: true }),
   ],
+  ...[1_273_535_585, 1_273_535_925].map((seed): [string, Scene] => [
+    `found: a publisher that was cut off admits that it went on without a sink, seed ${seed}`,
+    () => simulate({ ...seedWorldOf(seed), hasDemotions: true }),
+  ]),
   ...FOUND_ORDERS.map((seed): [string, Scene] => [
     `found: order, seed ${seed}`,
     () => simulateOrder(orderPlotOf(seed)),

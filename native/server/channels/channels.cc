@@ -420,6 +420,11 @@ void Channels::look() {
   lookedAtMs_ = feeds_.nowMs;
   hasNews_ = true;
   sources_.look();
+  // A sink's feed may end at a sibling, so a publisher also judges by its own feeds whether it goes on without a sink.
+  if (hasMet_ && sources_.isAnyMissing()) {
+    sinkMissedUntilMs_ = feeds_.nowMs + Sources::DOUBT_MS;
+    if (!receipts_.empty()) debt_ = Debt::OWED;
+  }
   subscribers_.tick();
   for (; !strays_.empty() && strays_.front().first <= feeds_.nowMs; strays_.pop_front())
     acknowledge(strays_.front().second, 0);

@@ -178,7 +178,7 @@ void Sources::hear(int32_t connection, const FeedFrame& frame) {
   if (frame.type == Type::GAP) return reportGap(entry.first, static_cast<Gap>(frame.detail) != Gap::FAILURE);
   const bool hasMissed = !entry.second.isSynced && frame.number != 0;
   if (std::exchange(entry.second.doubtedVersion, 0) != 0 || hasMissed)
-    reportGap(entry.first, static_cast<Published>(frame.number) == Published::YES);
+    reportGap(entry.first, entry.second.isLoss(static_cast<Published>(frame.number)));
   entry.second.hasLeft = true;
   lose(entry);
 }
@@ -202,7 +202,8 @@ void Sources::takeSynced(Entry& entry, const FeedFrame& frame) {
   if (endsDoubt) source.doubtedVersion = 0;
   source.hasLeft = false;
   source.failures = 0;
-  if (hasMissed || endsDoubt) reportGap(entry.first, source.published == Published::YES);
+  if (hasMissed || endsDoubt) reportGap(entry.first, source.isLoss(source.published));
+  if (endsDoubt) source.lacksTopics = false;
 }
 
 void Sources::tell(bool toSiblings, const FeedFrame& frame) {
@@ -245,7 +246,7 @@ bool Sources::relyOn(Reach reach, uint64_t version) {
     if (source.confirmed[TOPICS] >= version) continue;
     if (source.doubtedVersion == 0 && source.isSynced) source.gapDueMs = feeds_.nowMs + DOUBT_MS;
     source.doubtedVersion = std::max(source.doubtedVersion, version);
-    isInDoubt = true;
+    source.lacksTopics = isInDoubt = true;
   }
   return isInDoubt;
 }
@@ -256,6 +257,12 @@ bool Sources::isInMajority() const {
     if (id < SIBLING && source.isListed && !source.hasLeft) lead += source.isSynced || source.isOld ? 1 : -1;
   }
   return !isAbsent_ && lead > 0;
+}
+
+bool Sources::isAnyMissing() const {
+  return std::any_of(sources_.begin(), sources_.end(), [](const Entry& entry) {
+    return entry.second.isListed && entry.second.mayPublish() && !entry.second.isSynced;
+  });
 }
 
 std::string Sources::unlistedPublishers() const {

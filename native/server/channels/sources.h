@@ -10,7 +10,7 @@
 //     subscription is confirmed without some source. It ends when that source has caught up, or is no longer expected.
 //
 // A source responds to a publisher only after its sinks have the message, so its death loses no acknowledged message. A
-// gap is a Gap::LOSS only if the source turns out to be running and says Published::YES, if it stays expected for
+// gap is a Gap::LOSS only if the source turns out to be running and may have gone on alone, if it stays expected for
 // DOUBT_MS, or if this worker is the one that has failed.
 //
 // JavaScript opens the connections that takeDials() asks for (src/cluster/worker/feeds.ts).
@@ -102,6 +102,8 @@ class Sources {
   bool relyOn(Reach reach, uint64_t version);
   // Whether this node is present, and has feeds from so many members that they are a majority with it.
   bool isInMajority() const;
+  // Whether a present member or a serving sibling has no feed to this worker.
+  bool isAnyMissing() const;
   // The nodes that publish, but are no present members, as a list of names. A node that has just started knows nothing
   // of those that are leaving.
   std::string unlistedPublishers() const;
@@ -127,6 +129,7 @@ class Sources {
     bool isSynced = false;  // on its present connection
     Published published = Published::NEVER;
     bool hasOwnDoubt = false;  // of one of its siblings; it sends the GAP for that
+    bool lacksTopics = false;  // a subscription was confirmed without it, so it cannot know who has missed what
     bool hasLeft = false;  // it has said BYE
     bool isOld = false;
     uint8_t failures = 0;
@@ -138,6 +141,7 @@ class Sources {
     uint64_t gapDueMs = 0;        // while it is in doubt, or has no feed
 
     bool mayPublish() const { return !hasLeft && !isOld; }
+    bool isLoss(Published said) const { return lacksTopics ? said != Published::NEVER : said == Published::YES; }
   };
   using Entry = std::pair<const uint32_t, Source>;
 
