@@ -7,7 +7,6 @@
  */
 import type { LinkReading } from '../../store/index.js';
 import { Silence } from '../control/silence.js';
-import type { Timing } from './timeouts.js';
 
 export const SLOW_MS = 30;
 /** Calls that need a link with this delay miss the default deadline. Streams are paced far below it. */
@@ -17,6 +16,12 @@ const SAMPLES = 8;
 const SAMPLES_REACHING = 5;
 /** It is over as soon as so many in a row do not. */
 const SAMPLES_CLEARING = 3;
+
+/** The retransmission timeout of a link (RFC 6298), and its delay. */
+export interface Timing {
+  readonly rtoMs: number;
+  readonly delayMs: number;
+}
 
 export interface LinkHealth extends Timing {
   readonly peer: string;

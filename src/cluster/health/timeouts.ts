@@ -1,11 +1,5 @@
 /** Timeouts between nodes, from the measured round trip and the lease (docs/internals/replication.md#health). Pure. */
-import { SLOW_MS } from './link-meter.js';
-
-/** The retransmission timeout of a link (RFC 6298), and its delay. */
-export interface Timing {
-  readonly rtoMs: number;
-  readonly delayMs: number;
-}
+import { SLOW_MS, type Timing } from './link-meter.js';
 
 /** A worker is never busy for longer than some milliseconds, but its machine may be. */
 export const PROBE_MS_MIN = 500;
