@@ -13,7 +13,7 @@ import { CONGESTED_MS, SLOW_MS } from './link-meter.js';
 import { LISTED_MS } from './vitals.js';
 
 const SLOW_FACTOR = 4;
-/** Connections share a full interface by turns, so only the busiest has a backlog. The others are a few packets late. */
+/** Connections share a full interface, so only the busiest has a backlog. The others are a few packets late. */
 const BESIDE_CONGESTED_MS = 2 * LISTED_MS;
 /** A demoted node stays slow down to this part of both limits. */
 const STILL_SLOW = 0.6;
