@@ -12,7 +12,8 @@
  *                                                             └▶ unseal the slots that it refused
  *
  * A leader whose link cannot carry its writes never gets there. If it is being demoted or drained, it *sheds* its slots
- * instead: all in one batch, and sealed until the link has drained (rule 30).
+ * instead: all in one batch, and sealed until the link has drained (rule 30). It also seals them while its demotion is
+ * suspended for another member's return, which needs that link.
  *
  * Slots that were given are offered again until the receiver responds, or a later epoch says who leads them. The slots'
  * flags hold all of this state, so another maintenance worker can go on from there.
@@ -96,7 +97,8 @@ export class HandOvers {
     // One congested link may be the fault of its other end, unless this node is known to be slow.
     const congested = this.links.all.filter(({ delayMs }) => delayMs >= CONGESTED_MS).length;
     if (congested > (this.#wasCongested || this.#isDemoted(layout) ? 0 : 1)) this.#congestedAtMs = this.env.monoMs();
-    const toGo = bothBits(survey.sets.led, handOversOf(survey, this.env.self.number));
+    const due = this.#holdsUpReturn(layout) ? layout.changing : handOversOf(survey, this.env.self.number);
+    const toGo = bothBits(sets.led, due);
     const given = bothBits(toGo, sets.flagged(SlotFlag.GIVEN));
     const sealed = withoutBits(bothBits(toGo, sets.flagged(SlotFlag.SEALED)), given);
     this.#takeUp(layout, sealed, withoutBits(given, sets.flagged(SlotFlag.DEPOSED)));
@@ -158,8 +160,15 @@ export class HandOvers {
 
   #sheds(layout: Layout, goal: number): boolean {
     const { isDemotion, isCancelled } = layout.view;
+    if (isCancelled) return goal === this.env.self.number && this.#holdsUpReturn(layout);
     const isSlow = (this.links.of(goal)?.state ?? 'well') !== 'well';
-    return !isCancelled && (!isDemotion || (this.#isDemoted(layout) && isSlow)) && this.#mayShed(layout);
+    return (!isDemotion || (this.#isDemoted(layout) && isSlow)) && this.#mayShed(layout);
+  }
+
+  #holdsUpReturn(layout: Layout): boolean {
+    const { isSuspended, members } = layout.view;
+    const isAwaited = isSuspended === true && members.every(({ state }) => state !== 'away');
+    return isAwaited && this.#isDemoted(layout) && this.#wasCongested && this.#mayShed(layout);
   }
 
   #isDemoted({ view }: Layout): boolean {
@@ -203,7 +212,7 @@ export class HandOvers {
     for (const batch of this.#batches.values()) {
       if (isNoSlot(batch.sealed)) continue;
       const stays = batch.goal === this.env.self.number;
-      const ended = stays ? this.env.native.settle(batch.sealed) : this.env.native.give(this.#offerable(batch));
+      const ended = this.env.native[stays ? 'settle' : 'give'](this.#endable(batch));
       batch.sealed = withoutBits(batch.sealed, ended);
       if (stays && !isNoSlot(ended)) batch.hasSucceeded = true;
       if (!stays && !isNoSlot(ended)) this.#offer(batch, ended);
@@ -224,9 +233,12 @@ export class HandOvers {
     });
   }
 
-  /** give() is called even for no slot, because that keeps other workers from opening the seal. */
-  #offerable({ goal, sealed, isShed }: Batch): SlotBits {
-    return isShed && this.env.native.readLink(goal).owedMs > QUEUED_MS_MAX ? noSlots(this.env.arena.slots) : sealed;
+  /** give() and settle() are called even for no slot, because that keeps other workers from opening the seal. */
+  #endable({ goal, layout, sealed, isShed }: Batch): SlotBits {
+    const { native, self } = this.env;
+    const waits =
+      goal === self.number ? layout.view.isCancelled : isShed && native.readLink(goal).owedMs > QUEUED_MS_MAX;
+    return waits ? noSlots(layout.slots) : sealed;
   }
 
   #timeoutMs({ isShed, layout }: Batch): number {

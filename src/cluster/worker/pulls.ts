@@ -4,7 +4,7 @@
  * The items go out on this worker's own link to the asking node. The PULL itself gets its response only when all of
  * them have been applied, with the slots for which this node was in sync until the other node began to lead. So the
  * response means "you have all that I have". It also reaches the worker that asked, which a frame on this worker's own
- * link might not.
+ * link might not. A PULL of slots that this node leads gets its response at once, and no items.
  *
  * A PULL is served only in the asking node's epoch. In an older epoch this node would still take writes from the former
  * leader, and what it sent would not be all it had.
