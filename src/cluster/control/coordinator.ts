@@ -27,7 +27,8 @@
  * and acknowledges writes, but others lead. Changes of the list of members go first, because they need every member in
  * its place.
  *
- * Slowness. A demoted member is `returning` too while it is bypassed (bypass.ts).
+ * Slowness. A demoted member is `returning` too while it is bypassed (bypass.ts). A member that returns with slow links
+ * is judged before it is restored, so that it need not take over slots only to hand them back.
  *
  * Membership. Every member that is wanted and lives gets into the base, with the weight and zone of its record
  * (planned.ts). Deaths and returns are handled as always while data moves for that.
@@ -38,10 +39,12 @@
  * With one copy of everything the rules are the same: others lead a lost node's slots, without its items.
  */
 import { isCongested } from '../health/judgement.js';
+import { aboutToLead } from '../health/obstacles.js';
+import { hasSlowLink } from '../health/vitals.js';
 import { type EpochRecord, listedIn, type MemberRecord, participantsOf } from '../records.js';
 import { bypassOf, NO_BYPASS } from './bypass.js';
 import { ROUND_FRESH_MS } from './failure.js';
-import { type Candidates, fitnessOf, isChangeWanted, newcomers, planned } from './planned.js';
+import { type Candidates, fitnessOf, isChangeWanted, isDemotedByReturn, newcomers, planned } from './planned.js';
 
 /** Rounds of silence before a member counts as dead whose lease may have lapsed for want of the registry. */
 const SILENT_ROUNDS = 2;
@@ -269,11 +272,14 @@ function hasOtherMemory({ alive, members }: Known, name: string): boolean {
 }
 
 function isRestored(known: Known, name: string): boolean {
-  const { epoch } = known.topology.current;
-  const record = known.alive.get(name);
+  const { alive, topology, wish } = known;
+  const { epoch } = topology.current;
+  const record = alive.get(name);
+  const isSuspect = hasSlowLink(record?.vitals) && aboutToLead({ current: topology.current, alive }) === name;
+  if ((isSuspect && wish?.clearedEpoch !== epoch) || isDemotedByReturn(known)) return false;
   const isInSync = record?.epoch === epoch && record.syncedEpoch === epoch;
   // A congested member would take its slots over behind its backlog.
-  return isInSync && !hasOtherMemory(known, name) && !isCongested(known.alive, name);
+  return isInSync && !hasOtherMemory(known, name) && !isCongested(alive, name);
 }
 
 /** Updates the record of a member with another memory. One that takes no part yet has no copies to lose. */

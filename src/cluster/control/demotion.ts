@@ -8,15 +8,18 @@ import type { PublishedTable } from '../../ring/index.js';
 import { type Judgement, judge, type NodeJudgement, type SlowLink } from '../health/judgement.js';
 import {
   AUTO_DEMOTION,
+  aboutToLead,
   bypassObstacle,
   type Circumstances,
   haveAllCopies,
+  isAnyAbsent,
   isLacked,
   lastingObstacle,
   loadObstacle,
   type Obstacle,
   passingObstacle,
 } from '../health/obstacles.js';
+import { hasSlowLink } from '../health/vitals.js';
 import { demotedIn, type LeadershipRecord, participantsOf, type Vitals } from '../records.js';
 import { Silence } from './silence.js';
 
@@ -26,6 +29,8 @@ const SLOW_FOR_MS = 2_000;
 const WELL_FOR = { firstMs: 10_000, msMax: 1_800_000 };
 /** A new link seems quick until it has enough samples, and would make sound nodes seem slow beside it. */
 const UNMEASURED_MS = 3_000;
+/** The longest that a return waits for the demotion of its member. */
+const HELD_MS_MAX = 2 * SLOW_FOR_MS;
 const FORGIVEN_MS = 3_600_000;
 const NO_DELAYS = { delays: [] };
 const UNJUDGED: NodeJudgement = { isSlow: false, delayMs: 0, usualMs: 0 };
@@ -51,6 +56,8 @@ export interface DemotionWish {
   readonly bypassed: readonly string[];
   /** The bypassed members that are slow now. */
   readonly slow?: readonly string[];
+  /** The epoch whose returning member need not wait for a demotion. */
+  readonly clearedEpoch?: number;
 }
 
 interface Facts extends Circumstances {
@@ -94,6 +101,8 @@ export class Demotions {
   #measuredAtMs: ReadonlyMap<string, number> | undefined;
   /** A judgement takes milliseconds in a large cluster, so it is kept until its input changes. */
   #judged: { readonly input: readonly unknown[]; readonly judgement: Judgement } | undefined;
+  /** When a returning member was first seen to be about to lead. */
+  #caughtUp: { readonly epoch: number; readonly atMs: number } | undefined;
 
   /** Called at every tick, and when the epoch or an operator's wish changes. Returns whether `wish` has changed. */
   look(facts: Facts, nowMs: number): boolean {
@@ -103,9 +112,11 @@ export class Demotions {
     const judgement = this.#judge(facts, nowMs);
     this.#courses = new Map(names.map((name) => [name, this.#courses.get(name) ?? new Course()]));
     // A member that has just returned takes its slots over, and the epoch of a demotion would make that begin anew.
-    const isAnyAbsent = current.away.length + current.returning.length > (current.bypassed?.length ?? 0);
+    const returner = aboutToLead(facts);
+    const isWhole = returner === undefined && !isAnyAbsent(facts);
     for (const [name, course] of this.#courses) {
-      course.look(isAnyAbsent && !demoted.includes(name) ? 'unknown' : stateOf(name, judgement, facts), nowMs);
+      const isJudged = isWhole || name === returner || demoted.includes(name);
+      course.look(isJudged ? stateOf(name, judgement, facts) : 'unknown', nowMs);
       course.follow(demoted.includes(name), manual.includes(name), current.epoch, nowMs);
     }
     const nodes = names
@@ -120,6 +131,9 @@ export class Demotions {
       .sort((a, b) => +b.isDemoted - +a.isDemoted || +b.isManual - +a.isManual || b.delayMs - a.delayMs);
     const before = JSON.stringify(this.wish);
     this.health = { nodes: this.#decide(nodes, facts), links: judgement.links };
+    if (returner !== undefined && this.#isCleared(returner, current.epoch, nowMs)) {
+      this.wish = { ...this.wish, clearedEpoch: current.epoch };
+    }
     return JSON.stringify(this.wish) !== before;
   }
 
@@ -127,6 +141,13 @@ export class Demotions {
   obstacleTo(name: string, facts: Circumstances): Obstacle | undefined {
     const others = this.wish.demoted.filter((other) => other !== name);
     return lastingObstacle(others, facts) ?? passingObstacle(facts);
+  }
+
+  #isCleared(name: string, epoch: number, nowMs: number): boolean {
+    if (this.#caughtUp?.epoch !== epoch) this.#caughtUp = { epoch, atMs: nowMs };
+    const hasObstacle = this.health.nodes.some((node) => node.name === name && node.obstacle !== null);
+    const isDecided = hasObstacle || this.#courses.get(name)?.state === 'well';
+    return isDecided || nowMs - this.#caughtUp.atMs >= HELD_MS_MAX;
   }
 
   #judge({ current, alive }: Facts, nowMs: number): Judgement {
@@ -138,7 +159,7 @@ export class Demotions {
     for (const [name, atMs] of this.#measuredAtMs) {
       // A slow node may miss a renewal of its lease. Its peers still measure it.
       const its = alive.get(name)?.vitals ?? (demotedIn(current).includes(name) ? NO_DELAYS : undefined);
-      if (its !== undefined && atMs <= nowMs) vitals.set(name, its);
+      if (its !== undefined && (atMs <= nowMs || hasSlowLink(its))) vitals.set(name, its);
     }
     const input = [current, vitals.size, ...vitals.values()];
     if (!this.#judged?.input.every((part, at) => part === input[at])) {

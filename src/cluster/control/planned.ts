@@ -28,7 +28,9 @@
  * So is each step of the replication factor (factor.ts), which comes after changes of members and before swaps.
  *
  * A demotion (demotion.ts) is a swap with `nextDemoted`. It goes before all other changes, since it moves no data.
+ * That of a member whose return is about to end begins suspended, and so ends without a hand-over.
  */
+import { aboutToLead } from '../health/obstacles.js';
 import { canSwap } from '../load/obstacles.js';
 import {
   type AliveRecord,
@@ -90,7 +92,8 @@ function advanced(known: Candidates, { missing, absent, isSteady }: Situation): 
     isCancelled: false,
   };
   const wanted = wantedBase(known);
-  if (next === undefined) return { ...stays, ...(isSettled && areAllIn(known) && changeToBegin(known)) };
+  const mayBegin = isSettled || (isSteady && isReturnerDue(known));
+  if (next === undefined) return { ...stays, ...(mayBegin && areAllIn(known) && changeToBegin(known)) };
   // Members that were away or returning in the current epoch have had no part in the change yet.
   const wereAllPart = current.away.length + current.returning.length === 0;
   if (nextRf !== undefined) {
@@ -132,6 +135,14 @@ function changeToBegin(known: Candidates): Partial<EpochRecord> | undefined {
   if (step !== undefined) return { next: base, rf: known.rf, nextRf: step };
   const isSwapDue = known.swap?.epoch === epoch && base.every(({ name }) => canSwap(known.alive.get(name)));
   return isSwapDue ? { next: base, nextLeaders: known.swap?.leaders } : undefined;
+}
+
+/** Whether the only change among the demoted members is the one that is about to end its return. */
+function isReturnerDue(known: Candidates): boolean {
+  const { current } = known.topology;
+  const returner = aboutToLead({ current, alive: known.alive });
+  if (returner === undefined || current.gone.length > 0) return false;
+  return wantedDemoted(known).join() === [...(current.demoted ?? []), returner].sort().join();
 }
 
 /** The last position among the copies depends on the factor, so nobody is demoted during a step of it. */
@@ -223,9 +234,9 @@ function isDone({ topology: { current }, alive }: Candidates): boolean {
  * Whether a demotion has nothing left to move, because its members are returning and so come last in their replica sets
  * anyway. It must not wait for them: on a full link their return does not end, and afterwards they would lead again.
  */
-function isDemotedByReturn({ topology: { current }, alive }: Candidates): boolean {
-  const { epoch, away, returning, demoted = [], nextDemoted = [] } = current;
-  if (away.length > 0 || returning.length === 0) return false;
+export function isDemotedByReturn({ topology: { current }, alive }: Candidates): boolean {
+  const { epoch, away, returning, isSuspended, demoted = [], nextDemoted = [] } = current;
+  if (!isSuspended || away.length > 0 || returning.length === 0) return false;
   return participantsOf(current).every(({ name }) => {
     const record = alive.get(name);
     if (record?.epoch !== epoch || record.handOvers !== 0 || record.possibleLossSlots !== 0) return false;

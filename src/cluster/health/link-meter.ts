@@ -14,6 +14,8 @@ export const CONGESTED_MS = 1_000;
 /** A delay counts if so many of the last samples reach it. */
 const SAMPLES = 8;
 const SAMPLES_REACHING = 5;
+/** A new link has fewer. All of them must reach it, and at least so many. */
+const SAMPLES_MIN = 2;
 /** It is over as soon as so many in a row do not. */
 const SAMPLES_CLEARING = 3;
 
@@ -68,7 +70,8 @@ export class LinkMeter {
   }
 
   health(peer: string, silenceMs: number): LinkHealth {
-    const lasting = this.#samples.toSorted((a, b) => b - a)[SAMPLES_REACHING - 1] ?? 0;
+    const needed = Math.max(SAMPLES_MIN, Math.min(SAMPLES_REACHING, this.#samples.length));
+    const lasting = this.#samples.toSorted((a, b) => b - a)[needed - 1] ?? 0;
     const delayMs = rounded(Math.min(lasting, Math.max(0, ...this.#samples.slice(-SAMPLES_CLEARING))));
     const responding = delayMs >= SLOW_MS ? 'slow' : 'well';
     const isSilent = this.noResponseMs >= silenceMs;

@@ -45,12 +45,26 @@ export function lastingObstacle(demoted: readonly string[], all: Circumstances):
   return 2 * (demoted.length + 1) >= base.length - gone.length ? 'minority' : undefined;
 }
 
+/** The only absent member, if it has caught up and would now take its slots back. It is judged like a present one. */
+export function aboutToLead({ current, alive }: Omit<Circumstances, 'rf'>): string | undefined {
+  const { epoch, away, returning, next, demoted } = current;
+  if (away.length > 0 || returning.length > 1 || next !== undefined) return undefined;
+  return returning.find((name) => {
+    const record = alive.get(name);
+    return record?.syncedEpoch === epoch && !record.isClockOff && !demoted?.includes(name);
+  });
+}
+
+export function isAnyAbsent(all: Circumstances): boolean {
+  const { away, returning, bypassed = [] } = all.current;
+  return away.length + returning.length > bypassed.length && aboutToLead(all) === undefined;
+}
+
 /** What only delays a demotion or a bypass. */
-export function passingObstacle({ current, alive }: Circumstances): Obstacle | undefined {
-  const { away, returning, bypassed = [], next, gone } = current;
-  const isAnyMissing = participantsOf(current).some(({ name }) => !alive.has(name));
-  if (isAnyMissing || away.length + returning.length > bypassed.length) return 'absent';
-  return next !== undefined || gone.length > 0 ? 'change' : undefined;
+export function passingObstacle(all: Circumstances): Obstacle | undefined {
+  const { current, alive } = all;
+  if (isAnyAbsent(all) || participantsOf(current).some(({ name }) => !alive.has(name))) return 'absent';
+  return current.next !== undefined || current.gone.length > 0 ? 'change' : undefined;
 }
 
 /** Whether demoting a member would only move the trouble. */

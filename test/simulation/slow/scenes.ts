@@ -74,6 +74,9 @@ const DRAWN = {
   'capped inbound, it learns at once that it has handed slots over in an earlier epoch': 2_072_760_469,
   'capped outbound, slots that were opened during its pause are shed again': 1_273_535_929,
   'capped inbound, its full copy counts when a leader dies at the end of the bypass': 1_273_535_764,
+  '200 ms late, it is demoted as it returns from a kill': 1_273_535_533,
+  '200 ms late, it is demoted as it returns from a restart': 910_939_873,
+  'capped outbound, its link drains while its demotion waits for a return': 910_940_266,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [

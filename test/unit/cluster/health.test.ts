@@ -38,6 +38,11 @@ describe('a link', () => {
     expect(after([...times(8, 200), 1, 1, 1]).state).toBe('well');
   });
 
+  test('that is new is slow if all of its samples are late, and there are two', () => {
+    const beats = [[200], [200, 200], [200, 200, 1], [1, 200, 200]];
+    expect(beats.map((some) => after(some).state)).toEqual(['well', 'slow', 'well', 'well']);
+  });
+
   test('is silent during a stall, and not slow after it', () => {
     expect(after([1, 1, ...times(3, 'stall' as const)]).state).toBe('silent');
     expect(after([1, 1, ...times(16, 'stall' as const), 8_000]).state).toBe('well');
@@ -165,6 +170,32 @@ describe('demotions', () => {
     expect(cluster.run(5, { c: 200 })).toBe(demoted);
     expect(cluster.demotions.wish.bypassed).not.toContain('c');
     expect(cluster.demotions.health.nodes.at(-1)).toMatchObject({ name: 'c', isSlow: true, obstacle });
+  });
+
+  describe('of a returning member', () => {
+    /** The wish after some seconds in an epoch in which `c` has caught up. */
+    function wishAfter(seconds: number, late: Record<string, number>, more = {}, leased = 'abc') {
+      const current = EpochRecord.parse({ epoch: 1, base, returning: ['c'], ...more });
+      const cluster = Object.defineProperty(new Cluster(), 'current', { get: () => current, set() {} });
+      cluster.run(seconds, late, leased);
+      const { demoted, clearedEpoch } = cluster.demotions.wish;
+      return { demoted, isCleared: clearedEpoch === current.epoch };
+    }
+
+    test('come before the end of its return', () => {
+      expect(wishAfter(1, { c: 200 })).toEqual({ demoted: [], isCleared: false });
+      expect(wishAfter(3, { c: 200 })).toEqual({ demoted: ['c'], isCleared: false });
+    });
+
+    test('wait until it has caught up, since that loads its links', () => {
+      expect(wishAfter(9, { c: 200 }, { epoch: 2 }).demoted).toEqual([]);
+    });
+
+    test('hold up no return of a member that is as quick as the others, or cannot be judged', () => {
+      expect(wishAfter(0.5, { a: 40, b: 40, c: 40 })).toEqual({ demoted: [], isCleared: true });
+      expect(wishAfter(3, { a: 200 })).toEqual({ demoted: [], isCleared: true });
+      expect(wishAfter(5, { c: 200 }, {}, 'c')).toEqual({ demoted: [], isCleared: true });
+    });
   });
 
   test('lead to a bypass in a full cache, also if a member has restarted and not evicted since', () => {
