@@ -113,8 +113,8 @@ class Transaction {
   // Ends the key in other regions, also if sets stay local, or if this region has nothing to change.
   void invalidate(std::string_view key) { find(key).operation.isInvalidation = true; }
 
-  // Takes back the changes of keys that were written since a first try (repeats.h), and counts those in tally().
-  // Returns as each() does.
+  // Takes back the changes of keys that were written since a first try (repeats.h). tally() counts them, and the keys
+  // that the first try may have deleted. Returns as each() does.
   bool spareNewer(const Version& firstTry);
 
   // Keeps a PUBLISH (words.h), which the forwarder runs after the commit.

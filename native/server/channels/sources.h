@@ -129,7 +129,7 @@ class Sources {
     bool isSynced = false;  // on its present connection
     Published published = Published::NEVER;
     bool hasOwnDoubt = false;  // of one of its siblings; it sends the GAP for that
-    bool lacksTopics = false;  // a subscription was confirmed without it, so it cannot know who has missed what
+    bool lacksTopics = false;  // it has not confirmed some subscription, so it cannot report a loss on that topic
     bool hasLeft = false;  // it has said BYE
     bool isOld = false;
     uint8_t failures = 0;
