@@ -41,15 +41,14 @@ bool HandOver::hasSay(uint16_t slot, const Arrival& arrival) {
   return arrival.sender == 0 || isFromLeader(slot, arrival) || (arrival.isMerge && peers_.isLedHere(slot));
 }
 
-// Whether every partner has every write of this node. `mayLag`: or has only fallen behind, or is a receiver.
-bool HandOver::isEverybodySynced(uint16_t slot, bool mayLag) const {
+// Whether every partner has every write of this node.
+bool HandOver::isEverybodySynced(uint16_t slot) const {
   const ReplicaSet& replicaSet = view_.replicaSet(slot);
   const uint32_t bit = peers_.bitOf(slot);
   for (uint32_t i = 1; i < replicaSet.length && i < REPLICAS_MAX; i++) {
     if (!isPartner(replicaSet.replicas[i].role)) continue;
     if (replicaSet.replicas[i].peer >= PEERS_MAX) return false;
     const PeerSlots& slots = peers_.slotsOf(slot, replicaSet.replicas[i].peer);
-    if (mayLag && ((slots.told & bit) != 0 || roleOf(replicaSet.replicas[i].role) == ReplicaRole::RECEIVER)) continue;
     if ((slots.synced & bit) == 0 || ((slots.missed | slots.sending) & bit) != 0) return false;
   }
   return true;
@@ -65,7 +64,7 @@ std::string HandOver::sealSome(uint16_t goal, std::string_view slots, uint32_t s
     const ReplicaSet& replicaSet = view_.replicaSet(slot);
     const bool isStaying = goal == view_.nodeNumber && (replicaSet.replicas[0].role & ReplicaMark::HOME) != 0;
     if (!isOpen || !(isStaying || isGoal(replicaSet, view_.rankOfNode(replicaSet, goal))) ||
-        !isEverybodySynced(slot, mayLag))
+        !(mayLag || isEverybodySynced(slot)))
       return;
     changeFlags(view_, slot, 0, SlotFlag::SEALED);
     addSlot(&sealed, slot);

@@ -49,7 +49,7 @@ class HandOver {
   std::string seal(uint16_t goal, std::string_view slots, uint32_t slotsMax = protocol::SLOTS) {
     return sealSome(goal, slots, slotsMax, false);
   }
-  // The same for all of the slots, also if replicas lag: on a full link they catch up only when writes stop.
+  // The same for all of the slots, whatever replicas lack: on a full link they catch up only when writes stop.
   std::string sealLagging(uint16_t goal, std::string_view slots) { return sealSome(goal, slots, UINT32_MAX, true); }
   // Lets the slots take writes again. `isGivenToo`: also given ones, because the target has refused them.
   void unseal(std::string_view slots, bool isGivenToo);
@@ -79,7 +79,7 @@ class HandOver {
 
  private:
   uint8_t heirsAfterGiving(uint16_t slot) const;
-  bool isEverybodySynced(uint16_t slot, bool mayLag = false) const;
+  bool isEverybodySynced(uint16_t slot) const;
   std::string sealSome(uint16_t goal, std::string_view slots, uint32_t slotsMax, bool mayLag);
   std::string endSeal(std::string_view slots, uint8_t cleared, uint8_t set);
   void noteOpen(uint16_t slot);

@@ -151,9 +151,9 @@ export class HandOvers {
     const firstAtMs = this.links.of(goal)?.state === 'slow' ? this.#resetAtMs + TICK_MS / 2 : 0;
     if (this.env.monoMs() < (this.#openUntilMs.get(goal) ?? firstAtMs)) return;
     const { native } = this.env;
-    const sealed = this.#sheds(layout, goal)
-      ? native.sealLagging(goal, queue)
-      : native.seal(goal, queue, BATCH_SLOTS_MAX);
+    const sheds = this.#sheds(layout, goal);
+    const slotsMax = sheds ? layout.slots : BATCH_SLOTS_MAX;
+    const sealed = sheds && this.#hasBacklog ? native.sealLagging(goal, queue) : native.seal(goal, queue, slotsMax);
     this.#queues.set(goal, withoutBits(queue, sealed));
     if (!isNoSlot(sealed)) this.#open(layout, goal, sealed, false);
   }
@@ -182,6 +182,10 @@ export class HandOvers {
 
   get #wasCongested(): boolean {
     return this.env.monoMs() - this.#congestedAtMs < FILL_MS_MAX;
+  }
+
+  get #hasBacklog(): boolean {
+    return this.#wasCongested || this.links.all.some(({ delayMs }) => delayMs > QUEUED_MS_MAX);
   }
 
   #isAnySilent({ view }: Layout): boolean {
@@ -243,8 +247,9 @@ export class HandOvers {
 
   #timeoutMs({ isShed, layout }: Batch): number {
     // On links that are only late, a seal that lasts waits for a replica that has stopped.
-    const hasBacklog = this.#wasCongested || this.links.all.some(({ delayMs }) => delayMs > QUEUED_MS_MAX);
-    return isShed && hasBacklog && this.#mayShed(layout) ? SHED_MS_MAX : sealMs(this.links.all, this.links.leaseMs);
+    return isShed && this.#hasBacklog && this.#mayShed(layout)
+      ? SHED_MS_MAX
+      : sealMs(this.links.all, this.links.leaseMs);
   }
 
   #offer(batch: Batch, slots: SlotBits): void {

@@ -77,6 +77,7 @@ const DRAWN = {
   '200 ms late, it is demoted as it returns from a kill': 1_273_535_533,
   '200 ms late, it is demoted as it returns from a restart': 910_939_873,
   'capped outbound, its link drains while its demotion waits for a return': 910_940_266,
+  'capped outbound, it sheds slots whose replicas have not caught up since its return': 1_737_479_547,
 };
 
 export const SLOW_SCENES: readonly (readonly [string, Plot])[] = [
