@@ -19,7 +19,6 @@ import {
   type Obstacle,
   passingObstacle,
 } from '../health/obstacles.js';
-import { hasSlowLink } from '../health/vitals.js';
 import { demotedIn, type LeadershipRecord, participantsOf, type Vitals } from '../records.js';
 import { Silence } from './silence.js';
 
@@ -159,7 +158,8 @@ export class Demotions {
     for (const [name, atMs] of this.#measuredAtMs) {
       // A slow node may miss a renewal of its lease. Its peers still measure it.
       const its = alive.get(name)?.vitals ?? (demotedIn(current).includes(name) ? NO_DELAYS : undefined);
-      if (its !== undefined && (atMs <= nowMs || hasSlowLink(its))) vitals.set(name, its);
+      const isMeasured = atMs <= nowMs || its?.delays.length === present.length - 1;
+      if (its !== undefined && isMeasured) vitals.set(name, its);
     }
     const input = [current, vitals.size, ...vitals.values()];
     if (!this.#judged?.input.every((part, at) => part === input[at])) {

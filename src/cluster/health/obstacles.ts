@@ -77,8 +77,11 @@ export function loadObstacle(name: string, demoted: readonly string[], all: Circ
     const usual = lowerMedian(others.map((one) => one[rate] / one.weight).sort((a, b) => a - b)) ?? 0;
     return own[rate] / own.weight > HOT_FACTOR * usual;
   };
-  if (own.cores >= HOT_CORES && exceeds('requestsPerSecond')) return 'own-load';
-  if (own.bytesPerSecond >= HOT_BYTES_PER_SECOND && exceeds('bytesPerSecond')) return 'own-load';
+  const isHot =
+    (own.cores >= HOT_CORES && exceeds('requestsPerSecond')) ||
+    (own.bytesPerSecond >= HOT_BYTES_PER_SECOND && exceeds('bytesPerSecond'));
+  // The load of a returning member is its catch-up, which no other member would inherit.
+  if (isHot && !all.current.returning.includes(name)) return 'own-load';
   const sumOf = (field: 'cores' | 'workers' | 'weight'): number => others.reduce((sum, one) => sum + one[field], 0);
   const cores = sumOf('cores') * (1 + own.weight / sumOf('weight'));
   return cores > BUSY_SHARE_MAX * sumOf('workers') ? 'capacity' : undefined;

@@ -177,6 +177,8 @@ describe('demotions', () => {
     function wishAfter(seconds: number, late: Record<string, number>, more = {}, leased = 'abc') {
       const current = EpochRecord.parse({ epoch: 1, base, returning: ['c'], ...more });
       const cluster = Object.defineProperty(new Cluster(), 'current', { get: () => current, set() {} });
+      // Its refill is no load that a demotion would move to the others.
+      cluster.loads = { c: { bytesPerSecond: 12_000_000 } };
       cluster.run(seconds, late, leased);
       const { demoted, clearedEpoch } = cluster.demotions.wish;
       return { demoted, isCleared: clearedEpoch === current.epoch };
@@ -189,6 +191,16 @@ describe('demotions', () => {
 
     test('wait until it has caught up, since that loads its links', () => {
       expect(wishAfter(9, { c: 200 }, { epoch: 2 }).demoted).toEqual([]);
+    });
+
+    test('blame no other member while only some of its links are measured', () => {
+      const cluster = new Cluster();
+      cluster.current = EpochRecord.parse({ epoch: 1, base, away: ['c'] });
+      cluster.run(1, { ab: 200 }, 'ab');
+      cluster.current = EpochRecord.parse({ epoch: 2, base, returning: ['c'] });
+      cluster.loads = { c: { delays: [{ peer: 'b', ms: 200 }] } };
+      cluster.run(1, { ab: 200 });
+      expect(cluster.demotions.health.nodes).toEqual([]);
     });
 
     test('hold up no return of a member that is as quick as the others, or cannot be judged', () => {
