@@ -247,6 +247,7 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     `found: a publisher that was cut off admits that it went on without a sink, seed ${seed}`,
     () => simulate({ ...seedWorldOf(seed), hasDemotions: true }),
   ]),
+  ['found: a node admits that its killed worker went on without a sink', () => simulate(seedWorldOf(1_087_756_089))],
   ...FOUND_ORDERS.map((seed): [string, Scene] => [
     `found: order, seed ${seed}`,
     () => simulateOrder(orderPlotOf(seed)),

@@ -10,7 +10,7 @@ using Type = FeedFrame::Type;
 
 // How often silence is looked for: less than a tick, so that every tick does it.
 constexpr uint64_t LOOK_MS = 40;
-// Publishers wait so long for a sink whose feed was reset. If this worker went on without it and then died, nobody
+// Publishers wait so long for a sink whose feed was reset. If this node went on without it and then died, nobody
 // could tell the sink of the loss. They get as long before the next wait, so that a feed which keeps breaking cannot
 // stop them.
 constexpr uint64_t REDIAL_WAIT_MS = 150;
@@ -42,6 +42,7 @@ Channels::Channels(ConnectionTable& connections, Outboxes& outboxes, Worker& wor
       budget_(budget),
       clock_(std::move(clock)),
       origin_(originOf(worker, clock_())),
+      lostFeeds_(worker.store().side().header().lostFeeds),
       feeds_(connections, outboxes),
       sources_(worker, feeds_, topics_, *this) {}
 
@@ -94,7 +95,8 @@ void Channels::announce(bool isPublisher) {
 }
 
 std::optional<uint64_t> Channels::publish(Connection& client, Audience& audience, uint64_t ticket, Message message) {
-  debt_ = feeds_.nowMs < sinkMissedUntilMs_ ? Debt::OWED : Debt::UNTIL_CUT_OFF;
+  if (feeds_.nowMs < std::max(sinkMissedUntilMs_, lostFeeds_.missedUntilMs.load())) owe();
+  else debt_ = Debt::UNTIL_CUT_OFF;
   const Type type = message.isSharded ? Type::SHARD_MESSAGE : Type::MESSAGE;
   return route(From::CLIENT, {client.number, &audience, ticket},
                {type, message.encoding, 0, message.channel, message.value, origin_, ++published_});
@@ -262,8 +264,24 @@ void Channels::respond(const Sync& sync) {
   feeds_.send(sink->connection, synced);
 }
 
+// Notes that the feed of a sink has ended.
+void Channels::miss(const Sink& sink) {
+  if (!sink.isLeaving) {
+    sinkMissedUntilMs_ = feeds_.nowMs + Sources::DOUBT_MS;
+    if (!sink.isSibling) lostFeeds_.missedUntilMs.store(sinkMissedUntilMs_);
+  }
+  if (!sink.receipts.empty()) owe();
+}
+
+// Notes that a message is acknowledged without a sink. Another node's sink learns it even if this worker dies.
+void Channels::owe() {
+  debt_ = Debt::OWED;
+  lostFeeds_.owedUntilMs.store(lostFeeds_.missedUntilMs.load());
+}
+
 // A Published, for the messages that such a sink would get.
 uint64_t Channels::publishedFor(const Sink& sink) const {
+  if (!sink.isSibling && feeds_.nowMs < lostFeeds_.owedUntilMs.load()) return static_cast<uint64_t>(Published::YES);
   const Published bySiblings = sink.isSibling ? Published::NEVER : sources_.publishedBySiblings();
   if (published_ == 0 && bySiblings == Published::NEVER) return static_cast<uint64_t>(Published::NEVER);
   const bool mayLack = bySiblings == Published::YES || debt_ != Debt::NONE || !receipts_.empty();
@@ -344,7 +362,7 @@ void Channels::disconnect(Connection& connection) {
   // Its publisher waits until no sink can read it any more, so that no later message overtakes it.
   Sink* sink = sinks_.find(connection.number);
   if (sink != nullptr && !sink->isLeaving && (sink->isSibling || !connection.isFinished())) {
-    if (!sink->receipts.empty()) debt_ = Debt::OWED;
+    miss(*sink);
     for (const uint64_t id : std::exchange(sink->receipts, {}))
       strays_.emplace_back(feeds_.nowMs + Feeds::SINK_SILENCE_MS, id);
     const bool mayWait = !sink->isSibling && feeds_.nowMs >= redialledAtMs_ + REDIAL_WAIT_MS;
@@ -361,8 +379,7 @@ void Channels::forgetSink(int32_t connection) {
     topic->sinks.erase(std::find(topic->sinks.begin(), topic->sinks.end(), sink));
     review(*topic);
   }
-  if (!sink->isLeaving) sinkMissedUntilMs_ = feeds_.nowMs + Sources::DOUBT_MS;
-  if (!sink->receipts.empty()) debt_ = Debt::OWED;
+  miss(*sink);
   for (const uint64_t id : sink->receipts) acknowledge(id, 0);
   sinks_.remove(connection);
   feeds_.close(connection);
@@ -423,7 +440,7 @@ void Channels::look() {
   // A sink's feed may end at a sibling, so a publisher also judges by its own feeds whether it goes on without a sink.
   if (hasMet_ && sources_.isAnyMissing()) {
     sinkMissedUntilMs_ = feeds_.nowMs + Sources::DOUBT_MS;
-    if (!receipts_.empty()) debt_ = Debt::OWED;
+    if (!receipts_.empty()) owe();
   }
   subscribers_.tick();
   for (; !strays_.empty() && strays_.front().first <= feeds_.nowMs; strays_.pop_front())

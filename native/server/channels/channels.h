@@ -132,6 +132,8 @@ class Channels final : private Sources::Listener {
   void endSyncs();
   void respond(const Sync& sync);
   void respondToClient(const Requester& requester, const ChannelResult& result);
+  void miss(const Sink& sink);
+  void owe();
   uint64_t publishedFor(const Sink& sink) const;
   void announce(bool isPublisher);
   Admission admission();
@@ -145,6 +147,7 @@ class Channels final : private Sources::Listener {
   Budget& budget_;
   const Clock clock_;
   const uint64_t origin_;
+  LostFeeds& lostFeeds_;
   Feeds feeds_;
   Topics topics_;
   Subscribers subscribers_{connections_};

@@ -35,6 +35,12 @@ struct alignas(4096) Notebook {
   RefusalTable refusals;
 };
 
+// What must outlive a worker that publishes (server/channels/channels.h). The times are monotonic.
+struct LostFeeds {
+  std::atomic<uint64_t> missedUntilMs;  // a feed to another node has ended
+  std::atomic<uint64_t> owedUntilMs;    // and a message was acknowledged without it
+};
+
 struct alignas(4096) SideHeader {
   uint64_t token;  // the same as in the arena's header
   std::atomic<uint32_t> workers;  // a bit for each that has had a worker
@@ -43,6 +49,7 @@ struct alignas(4096) SideHeader {
   RequestFilters requests;
   alignas(64) std::atomic<uint32_t> expiredTombstones;  // for the census of a move
   alignas(64) std::atomic<uint32_t> nextSampleBlock;
+  alignas(64) LostFeeds lostFeeds;
   alignas(64) QuotaTable quotas;
   alignas(64) ScriptTexts scripts;
 };
