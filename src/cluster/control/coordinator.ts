@@ -273,9 +273,12 @@ function hasOtherMemory({ alive, members }: Known, name: string): boolean {
 
 function isRestored(known: Known, name: string): boolean {
   const { alive, topology, wish } = known;
-  const { epoch } = topology.current;
+  const { current } = topology;
+  const { epoch } = current;
   const record = alive.get(name);
-  const isSuspect = hasSlowLink(record?.vitals) && aboutToLead({ current: topology.current, alive }) === name;
+  // A sound member has slow links too, but only to the slow ones.
+  const isLate = hasSlowLink(record?.vitals) && record?.vitals?.delays.length === participantsOf(current).length - 1;
+  const isSuspect = isLate && aboutToLead({ current, alive }) === name;
   if ((isSuspect && wish?.clearedEpoch !== epoch) || isDemotedByReturn(known)) return false;
   const isInSync = record?.epoch === epoch && record.syncedEpoch === epoch;
   // A congested member would take its slots over behind its backlog.
