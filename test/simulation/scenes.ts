@@ -248,6 +248,7 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     () => simulate({ ...seedWorldOf(seed), hasDemotions: true }),
   ]),
   ['found: a node admits that its killed worker went on without a sink', () => simulate(seedWorldOf(1_087_756_089))],
+  ['found: a restarted node knows nothing of the feeds that ended before', () => simulate(seedWorldOf(99))],
   ...FOUND_ORDERS.map((seed): [string, Scene] => [
     `found: order, seed ${seed}`,
     () => simulateOrder(orderPlotOf(seed)),
