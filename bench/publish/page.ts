@@ -46,6 +46,7 @@ export function renderPage(report: Report): string {
     introduced('## Without a verdict', bullets(unjudged.map((finding) => `${finding.case.title}: ${finding.text}`))),
     introduced('## A node joins or dies', singleEvents(report)),
     introduced('## A node turns slow', slowNode(report)),
+    introduced('## Goodput against offered load', goodput(report)),
     ...CURVE_CHARTS.filter(({ kind }) => curvesOf(report, kind).length > 0).map(({ kind, title, file, lead }) =>
       blocks(
         `## ${title}`,
@@ -102,6 +103,20 @@ function slowNode(report: Report): string {
   return introduced(
     plain(recovery),
     table(['contender', ...cases.map(({ title }) => title.replace(/^.*: /, ''))], rows),
+  );
+}
+
+/** The steps in their order, which the tables by verdict tear apart. */
+function goodput(report: Report): string {
+  const cases = report.cases.filter(({ id, metric }) => id.startsWith('goodput/') && /^(goodput|lag)$/.test(metric));
+  const names = cases.slice(0, 1).flatMap((one) => standingsOf(report, one).map(({ contender }) => contender.name));
+  const rows = cases.map((one) => [
+    one.title.replace(/^.*: /, ''),
+    ...standingsOf(report, one).map((standing) => figureOf(standing, one.unit)),
+  ]);
+  return introduced(
+    "[Goodput](benchmarks.md#goodput) is the share of the links' capacity that reaches callers within their deadline.",
+    table(['case', ...names], rows),
   );
 }
 

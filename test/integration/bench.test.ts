@@ -161,7 +161,7 @@ describe('the compiled harness', () => {
   });
 
   test.concurrent('gives cases for all other parts of a comparison', { timeout: 2 * RUN_MS_MAX }, async () => {
-    const others = ALL_PARTS.filter((part) => !SPEED.includes(part.name) && !APP_PARTS.includes(part));
+    const others = ALL_PARTS.filter((part) => ![...SPEED, 'goodput'].includes(part.name) && !APP_PARTS.includes(part));
     const { report } = await compare(others.map(({ name }) => name));
 
     const ids = ['kill/failedReads', 'join/duration', 'join/p99', 'sessions/memory', 'connections/rate', 'http/rate'];
@@ -174,6 +174,27 @@ describe('the compiled harness', () => {
     expect(report.cases.map(({ id }) => id)).toEqual(expect.arrayContaining(ids));
     expect(report.curves.map(({ kind }) => kind)).toEqual(['hitRatio']);
     expect(report.timelines.map(({ event }) => event)).toEqual(['kill', 'silence', ...slow, 'join', 'join-large']);
+  });
+
+  test('measures goodput and replica lag beside a Redis Cluster', { timeout: 2 * RUN_MS_MAX }, async ({ skip }) => {
+    const obstacle = obstacleToShaping();
+    skip(obstacle !== undefined, obstacle);
+
+    const { report } = await compare(['goodput']);
+
+    const peer = PEERS.filter((name) => name !== 'memcached' && !missing.includes(name)).slice(0, 1);
+    const sides = [
+      'henge/3x2',
+      ...peer.flatMap((name) => ['long', 'short'].map((length) => `${name}/node-redis/3x2/${length}-queue`)),
+    ];
+    const ids = ['reads', 'writes', 'lag'].map((kind) => [0.5, 1, 2, 5].map((times) => `goodput/${kind}/${times}x`));
+    expect(report.cases.map(({ id, rounds }) => [id, Object.keys(rounds)])).toEqual(
+      ids.flat().map((id) => [id, sides]),
+    );
+    for (const steps of ids) {
+      const cases = report.cases.filter(({ id }) => steps.includes(id));
+      expect(sides.filter((side) => cases.some(({ rounds }) => rounds[side]?.some(Boolean)))).toEqual(sides);
+    }
   });
 
   const CALLS = ['get', 'hit', 'miss', 'taggedHit', 'taggedMiss', 'sessionRead', 'sessionRenewal', 'sessionWrite'];

@@ -16,6 +16,8 @@ export interface Access {
   readonly isCluster?: boolean;
   /** Options of Henge's client. */
   readonly options?: Pick<ConnectOptions, 'ack' | 'forward' | 'deadlineMs'>;
+  /** In a cluster, node-redis fails a call at once if so many are open on its connection. No limit by default. */
+  readonly queueMax?: number;
   /** Path of the certificate authority, for Henge nodes that speak TLS. */
   readonly ca?: string | undefined;
 }
@@ -120,9 +122,17 @@ async function openNodeRedis(access: Access, isBinary: boolean): Promise<Store> 
   const commandOptions = { timeout: 0, ...(isBinary && { typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer } }) };
   const alone = () => createClient({ socket: addresses[0], commandOptions });
   const rootNodes = addresses.map((socket) => ({ socket }));
+  // The commands of the handshake count against the limit, so the optional ones are left out.
+  const limit = access.queueMax !== undefined && {
+    defaults: {
+      commandsQueueMaxLength: access.queueMax,
+      disableClientInfo: true,
+      maintNotifications: 'disabled' as const,
+    },
+  };
   // The commands that are used here have the same form in a cluster.
   const redis = access.isCluster
-    ? (createCluster({ rootNodes, commandOptions }) as unknown as ReturnType<typeof alone>)
+    ? (createCluster({ rootNodes, commandOptions, ...limit }) as unknown as ReturnType<typeof alone>)
     : alone();
   redis.on('error', ignore);
   await redis.connect();

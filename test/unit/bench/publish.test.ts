@@ -132,6 +132,17 @@ test('deployed peers stand side by side, each with its best client', async () =>
   expect(page).toContain('near | 50 calls/s | 50 calls/s: no difference |  |');
 });
 
+test('the goodput of writes stands in one table with the lag, whoever wins each', async () => {
+  const cases = [
+    appCase('goodput', 'goodput', { henge: around(50), redis: around(90) }, { unit: '%' }),
+    appCase('goodput', 'lag', { henge: around(2), redis: around(8) }, { unit: 'ms', better: 'lower' }),
+  ];
+  await published({ ...REPORT, cases });
+  expect(read('docs/reference/performance.md')).toContain(
+    '| case | henge | redis |\n| --- | --- | --- |\n| goodput | 50 % | 90 % |\n| lag | 2 ms | 8 ms |',
+  );
+});
+
 test('curves are drawn, even with a point that a logarithmic axis has no place for', async () => {
   const points = [0, 1, 30].map((ms, step) => [1_000 * step, ms] as const);
   const axes = { x: { label: 'Load', unit: 'calls/s' }, y: { label: 'p99', unit: 'ms', scale: 'log' } } as const;

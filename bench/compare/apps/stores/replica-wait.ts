@@ -10,7 +10,7 @@ export interface Waiting {
   wait(replicas: number, timeoutMs: number): Promise<number>;
 }
 
-const WAIT_MS_MAX = 10_000;
+export const WAIT_MS_MAX = 10_000;
 
 export class ReplicaWait<Connection extends Waiting> {
   readonly #lanes: readonly { readonly connection: Connection; waits: number }[];
