@@ -196,7 +196,7 @@ BeatNews Heartbeats::takeNews() {
 std::vector<ClockOffset> Heartbeats::clockOffsets() const {
   std::vector<ClockOffset> offsets;
   for (const auto& [connection, link] : outbound_) {
-    if (link.hasResponded) offsets.push_back({link.last.node, link.clock.best().machineAheadMs});
+    if (link.hasResponded) offsets.push_back({link.last.node, link.clock.provenAheadMs()});
   }
   return offsets;
 }
