@@ -43,10 +43,11 @@ interface WatchedItem extends Item {
   isTrial: boolean;
 }
 
-/** Values that are larger when decompressed are not kept near: each would take the room of many others. */
-const VALUE_BYTES_MAX = 64 * 1_024;
-/** A hot value that is larger stays compressed, because decompressing it here would block the event loop. */
-const HOT_DECOMPRESSED_BYTES_MAX = 1_048_576;
+/** Decompressing more here would block the event loop. Such a value is not kept, or if it is hot, stays compressed. */
+const VALUE_BYTES_MAX = 1_048_576;
+/** A larger value may take only a share of `bytesMax`, since it takes the room of many others. */
+const SMALL_VALUE_BYTES_MAX = 64 * 1_024;
+const VALUE_SHARE_MAX = 1 / 4;
 /** Roughly the memory of an item without its key and value. */
 const OVERHEAD_BYTES = 384;
 /** Most expired items that are dropped in one step, which then takes a few milliseconds. */
@@ -247,7 +248,8 @@ export class Near implements Watcher {
 
   /** Returns the response, decompressed if it was kept. */
   #keep(key: string, response: Kept, isTrial: boolean): Kept {
-    const plain = response.isFromLeader ? decompressed(response, VALUE_BYTES_MAX) : undefined;
+    const room = Math.max(SMALL_VALUE_BYTES_MAX, Math.floor(VALUE_SHARE_MAX * this.settings.bytesMax));
+    const plain = response.isFromLeader ? decompressed(response, Math.min(room, VALUE_BYTES_MAX)) : undefined;
     if (plain === undefined) return response;
     const item = itemOf(plain);
     const bytes = item.bytes + 2 * key.length + OVERHEAD_BYTES;
@@ -262,7 +264,7 @@ export class Near implements Watcher {
     const isFound = 'bytes' in response;
     // A miss without a condition came from replicas.
     if (isFound ? !response.isFromLeader : response.condition === undefined) return;
-    const item = isFound ? itemOf(decompressed(response, HOT_DECOMPRESSED_BYTES_MAX) ?? response) : MISSING;
+    const item = isFound ? itemOf(decompressed(response, VALUE_BYTES_MAX) ?? response) : MISSING;
     const ttlMs = isFound ? response.ttlMs : Number.POSITIVE_INFINITY;
     this.#hot?.keep(key, { item, bytes: item.bytes, ttlMs, askedAt }, this.clock());
   }

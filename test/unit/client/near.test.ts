@@ -171,6 +171,17 @@ describe('the memory of the near cache', () => {
     },
   );
 
+  it.each([
+    [{ near: true }, 1],
+    [{ near: true, compression: true, hotKeys: true }, 1],
+    [{ near: { bytesMax: 1_000_000 } }, 0],
+  ])('holds a value of 500 kB if that leaves room for others, with %j', async (options, hits) => {
+    await using cache = fakeHenge(options);
+    await cache.set('large', 'x'.repeat(500_000));
+    for (let i = 0; i < 2; i++) expect(await cache.get('large')).toHaveLength(500_000);
+    expect(cache.metrics().near.hits).toBe(hits);
+  });
+
   it('is freed of expired values without a read', async () => {
     await read('old', 1);
     nowMs = TTL_MS;
