@@ -23,6 +23,7 @@ need an operator. The others are warnings, which follow from a problem, pass by 
     'protected-at-risk': "A member's protected share would overflow if another member died",
     'writes-lost': 'Writes may have been lost in the last week. `henge losses --acknowledge` ends the warning',
     'under-replicated': 'Some slots have fewer complete copies than the replication factor',
+    overloaded: 'Clients [fill](../operating/runbooks.md#overload) a network link, replication or a processor',
     'slow-node': 'A member is much slower than the others, or is still demoted for that',
     'slow-link': 'The link between two members is slow, and neither is to blame',
     'replica-lag': "A member's replicas lag behind their leaders, and serve no `nearest` reads",

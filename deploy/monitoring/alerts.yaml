@@ -63,7 +63,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.instance }} cannot reach {{ $labels.peer }}; mend the network, or stop one of the two'
+          summary: '{{ $labels.instance }} cannot reach {{ $labels.peer }}; mend the network between them'
           runbook: docs/operating/monitoring.md#cut-links
       # Every node reports all slow and demoted members, since a slow one may miss its own scrapes.
       - alert: HengeNodeSlow
@@ -186,6 +186,13 @@ groups:
         annotations:
           summary: 'the protected share of {{ $labels.instance }} is nearly full, or would be if another node died'
           runbook: docs/operating/monitoring.md#the-protected-share
+      - alert: HengeClusterOverloaded
+        expr: sum by (job, cluster, namespace, service, resource) (henge_overloaded) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'the {{ $labels.resource }} of {{ $value }} nodes is full; henge status names the clients and keys'
+          runbook: docs/operating/runbooks.md#overload
       - alert: HengeOverloaded
         expr: increase(henge_busy_total[5m]) + increase(henge_connections_rejected_total[5m]) > 0
         labels: { severity: warning }

@@ -83,6 +83,7 @@ void defineWorker(napi_env env) {
   for (const Method& one : streamMethods()) methods.push_back(one);
   for (const Method& one : heartbeatMethods()) methods.push_back(one);
   for (const Method& one : usageMethods()) methods.push_back(one);
+  for (const Method& one : socketMethods()) methods.push_back(one);
   methods.push_back({"close", method<WorkerBox, close>});
   methods.push_back({"abandon", unlocked<abandon>});
   defineClass(env, Class::WORKER, "NativeWorker", methods);

@@ -11,6 +11,7 @@
 #include "../server/engine/lock.h"
 #include "../server/engine/recording_outlet.h"
 #include "../server/io/loop.h"
+#include "../server/io/socket_meter.h"
 #include "call.h"
 
 namespace henge {
@@ -47,6 +48,7 @@ class WorkerBox final : public Box {
 
   // The walk that JavaScript is driving, if any.
   std::unique_ptr<Survey> survey;
+  SocketMeter socketMeter;
 
  private:
   const napi_env env_;
@@ -76,11 +78,12 @@ template <napi_value (*Function)(const Call&, WorkerBox&)>
 constexpr napi_callback locked = method<WorkerBox, whenLocked<Function>>;
 
 // The methods of a worker: for connections (worker_connections.cc), slots and peers (worker_slots.cc), streams
-// (worker_streams.cc), heartbeats (worker_heartbeats.cc), and usage (worker_usage.cc).
+// (worker_streams.cc), heartbeats (worker_heartbeats.cc), usage (worker_usage.cc), and sockets (worker_sockets.cc).
 std::vector<Method> connectionMethods();
 std::vector<Method> slotMethods();
 std::vector<Method> streamMethods();
 std::vector<Method> heartbeatMethods();
 std::vector<Method> usageMethods();
+std::vector<Method> socketMethods();
 
 }  // namespace henge

@@ -7,6 +7,7 @@
 
 #include <string>
 
+#include "../commands/inspection.h"
 #include "classes.h"
 #include "invoke.h"
 #include "worker_box.h"
@@ -326,8 +327,12 @@ napi_value takeTraffic(const Call& call, WorkerBox& box) {
   const std::vector<Busy> clients = session.takeBusiest(CLIENTS_MAX);
   const uint64_t requests = session.keySample().seen();
   const std::vector<SampledKey> keys = session.keySample().take();
+  std::vector<double> valueBytes(keys.size());
+  for (size_t i = 0; i < keys.size(); i++) {
+    if (!keys[i].isOwn && !keys[i].key.empty()) valueBytes[i] = inspect(box.worker().store(), keys[i].key).valueBytes;
+  }
   hold.unlock();
-  return makeRecord(call.env(), "clients, requests, keys", clients, requests, keys);
+  return makeRecord(call.env(), "clients, requests, keys, valueBytes", clients, requests, keys, valueBytes);
 }
 
 }  // namespace

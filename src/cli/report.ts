@@ -17,10 +17,11 @@ import {
   type MemberAssessment,
   type MemberStats,
 } from '../status/assessment.js';
+import { withCulprits } from '../status/culprits.js';
 import { OPERATIONS } from '../status/history.js';
 import { ifLinked, regionWarnings } from '../status/region-warnings.js';
 import type { RegionsStatus } from '../status/regions.js';
-import type { LinkFigures } from '../status/reports.js';
+import type { LinkFigures, Traffic } from '../status/reports.js';
 import type { NodeUsage } from '../usage/report.js';
 import { tellCluster } from './operator.js';
 
@@ -132,7 +133,9 @@ async function assessMembers(cluster: Henge, topology: Topology): Promise<Assess
   );
   const { members, ...assessment } = assess(topology, new Map(responses), regionWarnings(regions, Date.now()));
   const nodes = read.map(({ report }, index) => ({ ...report, ...(members[index] as MemberAssessment) }));
-  const findings = await Promise.all(assessment.findings.map((finding) => withTag(cluster, finding)));
+  const findings = await Promise.all(
+    assessment.findings.map((finding) => (finding.code === 'overloaded' ? withTraffic : withTag)(cluster, finding)),
+  );
   return { epoch, rf, nodes, ...assessment, findings, rebalance, ...(regions && { regions }) };
 }
 
@@ -146,6 +149,12 @@ async function withTag(cluster: Henge, finding: ClusterFinding): Promise<Cluster
   const response = await cluster.operate(worst, { kind: 'hash-tag' }, TAG_MS_MAX).catch(() => ({}));
   const { largestTag } = response as Pick<NodeUsage, 'largestTag'>;
   return largestTag === undefined ? finding : { ...finding, cause: largestTagText(largestTag) };
+}
+
+/** Only admins get a response. */
+async function withTraffic(cluster: Henge, finding: ClusterFinding): Promise<ClusterFinding> {
+  const asked = finding.nodes.map((name) => cluster.operate(name, { kind: 'traffic' }, TAG_MS_MAX).catch(() => []));
+  return withCulprits(finding, (await Promise.all(asked)).flat() as Traffic[]);
 }
 
 /** The primary process responds from its memory. One that hangs must not hold up the command. */

@@ -13,6 +13,7 @@ export { LAPSE_SLACK_MS } from './control/member.js';
 export { ControlPlane } from './control/plane.js';
 export { onlyLeavesOutDead } from './control/planned.js';
 export type { RebalanceStatus } from './control/progress.js';
+export { isTakingOver } from './control/relief.js';
 export { Silence } from './control/silence.js';
 export type { StopVerdict } from './control/stop-permit.js';
 export { announcedBytesIn, storableBytesOf, valueFeatureOf } from './control/value-room.js';

@@ -27,6 +27,7 @@ import {
 import type { RefusedCommand } from '../store/index.js';
 import { FAILING_CALLS, FAILING_KINDS } from './failing-calls.js';
 import { UNWRITABLE } from './health.js';
+import { type Overload, type OverloadFinding, overloadFindings, type Resource } from './overload.js';
 import { type ShareFinding, type ShareStats, shareFindings } from './protected-share.js';
 import { QUOTAS_IGNORED } from './quotas.js';
 import { refusalWarning } from './refused-commands.js';
@@ -40,6 +41,7 @@ const DIALLED_WITHIN_MS = 5_000;
 const TAKEN_BACK_WITHIN_MS = 15_000;
 /** A partition of a large cluster cuts thousands of links. So many get a finding and a count of their own. */
 const LINKS_NAMED_MAX = 8;
+const REMOVAL_RISK = 'Removing it loses the items of which it has the last copy.';
 
 interface Member {
   readonly name: string;
@@ -77,6 +79,7 @@ export interface MemberStats extends Partial<Holdings>, Partial<PeerFigures>, Sh
   readonly awaitingSlots?: number;
   readonly usersFingerprint?: string;
   readonly losses?: LossSummary;
+  readonly overload?: Overload;
   readonly refusedCommands?: readonly RefusedCommand[];
 }
 
@@ -101,12 +104,15 @@ export interface ClusterFinding {
     | 'quotas-ignored'
     | 'users-differ'
     | 'value-limits-differ'
+    | OverloadFinding['code']
     | SlownessFinding['code']
     | ShareFinding['code']
     | RegionWarning['code'];
   readonly nodes: readonly string[];
   readonly text: string;
-  /** The error behind it. */
+  /** What is full, in an overload. */
+  readonly resources?: readonly Resource[];
+  /** The error, the clients or the keys behind it. */
   readonly cause?: string;
   /** What to do. */
   readonly remedy?: string;
@@ -165,12 +171,16 @@ export function assess(
   const links = cutLinksOf(topology, observed);
   const findings = [
     ...nodes.flatMap((node) => nodeFindings(node, observed.get(node.number)?.isSilent === true)),
-    ...linkFindings(links, topology.rf),
+    ...linkFindings(
+      links,
+      topology.rf > 1 && nodes.every(({ state, stats }) => (state === 'in' || state === 'drain') && !stats?.overload),
+    ),
     ...failingFindings(nodes, redundancy, topology.rf),
     ...registryFindings(nodes),
     ...nodes.flatMap(hiddenFindings),
     ...doubtFindings(nodes),
     ...lossFindings(nodes),
+    ...overloadFindings(nodes),
     ...slownessFindings(nodes),
     ...copyFindings(nodes, redundancy, topology.rf),
     ...tagFindings(nodes, topology.rf),
@@ -256,9 +266,9 @@ export function cutLinksOf(topology: AssessedTopology, observed: Observations): 
   return { named, unnamed: pairs.length - named.length, slots: countSlots(misses).slots };
 }
 
-function linkFindings({ named, unnamed, slots: slotsInAll }: Links, rf: number): ClusterFinding[] {
-  // Without replicas, stopping a node would lose its items.
-  const otherwise = rf > 1 ? ', or stop one of the two, whose slots then fail over' : '';
+function linkFindings({ named, unnamed, slots: slotsInAll }: Links, mayStop: boolean): ClusterFinding[] {
+  // Without replicas, or while some are absent or behind, a node may have the last copy of its items.
+  const otherwise = mayStop ? ', or stop one of the two, whose slots then fail over' : '';
   const remedy = `Mend the network between them${otherwise}.`;
   const findings = named.map(({ nodes, isBothWays, slots, noQuorumSlots }): ClusterFinding => {
     const [from, to] = nodes;
@@ -304,7 +314,7 @@ function nodeFindings(node: Node, isSilent: boolean): ClusterFinding[] {
     if (!isSilent) return [{ level: 'warning', code: 'no-answer', nodes, text }];
     const remedy =
       state === 'away'
-        ? `Start it again, open the firewall to it, or give it up with henge remove ${name}.`
+        ? `Start it again, open the firewall to it, or give it up with henge remove ${name}. ${REMOVAL_RISK}`
         : 'Is it running, and does --advertise give an address that this machine and the other nodes reach?';
     return [{ level: 'problem', code: 'no-answer', nodes, text, ...(whySilent && { cause: whySilent }), remedy }];
   }

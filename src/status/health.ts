@@ -11,6 +11,7 @@ import { CLOCK_OFF_MS, type LossSummary, type TopologyMember } from '../cluster/
 import { duration } from '../formats/wording.js';
 import { standingOf } from '../ring/index.js';
 import { FAILING_CALLS, type FailingKind } from './failing-calls.js';
+import type { Overload } from './overload.js';
 import { ignoredText } from './quotas.js';
 import type { CertificateState, PeerFigures } from './reports.js';
 
@@ -56,6 +57,7 @@ export interface NodeFacts {
   readonly losses?: LossSummary | undefined;
   readonly files?: FileFacts;
   readonly quotas?: QuotaFacts;
+  readonly overload?: Overload | undefined;
   readonly peers?: PeerFigures;
 }
 
@@ -96,6 +98,8 @@ export interface HealthReport {
   readonly isCoordinator: boolean;
   /** The losses of the whole cluster. Absent if it never lost a write. */
   readonly losses?: LossSummary;
+  /** Absent while nothing is full. */
+  readonly overload?: Overload;
   /** Absent without users. */
   readonly usersFingerprint?: string;
   /** Absent while the node starts. */
@@ -245,13 +249,14 @@ export function examine(facts: NodeFacts): HealthReport {
         text: typeof text === 'string' ? text : text(facts),
       }));
   const failing = (facts.failing ?? []).map((code) => ({ code, text: FAILING_CALLS[code].text }));
-  const { isCoordinator, losses, peers, files: { usersFingerprint } = {} } = facts;
+  const { isCoordinator, losses, overload, peers, files: { usersFingerprint } = {} } = facts;
   return {
     reasons: found(REASONS),
     warnings: [...failing, ...found(WARNINGS)],
     isCoordinator,
     ...(losses && { losses }),
     ...(usersFingerprint && { usersFingerprint }),
+    ...(overload && { overload }),
     ...(peers && { peers }),
   };
 }

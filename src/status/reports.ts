@@ -34,6 +34,22 @@ export interface Traffic {
   readonly clients: readonly ClientTraffic[];
   readonly keys: readonly KeyTraffic[];
   readonly slots: readonly SlotTraffic[];
+  /** Absent in older releases. */
+  readonly byBytes?: ByteTraffic;
+}
+
+/** Begins the name of a client that is another node. */
+export const FORWARDED = 'forwarded by ';
+
+type ClientBytes = Omit<ClientTraffic, 'requestsPerSecond'> & { readonly rate: number };
+
+/** The rates are bytes a second. */
+export interface ByteTraffic {
+  /** By requests and responses, and by requests alone. */
+  readonly clients: readonly ClientBytes[];
+  readonly writers: readonly ClientBytes[];
+  /** By their requests times the present size of their values. */
+  readonly keys: readonly { readonly key: string; readonly rate: number }[];
 }
 
 /** A worker's requests since its last report, and the slots of a uniform sample of them. */

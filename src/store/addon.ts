@@ -6,7 +6,16 @@
  */
 import { ENUMS, type Word } from '../protocol/index.js';
 import type { NativeChannels } from './channels.js';
-import type { Carried, ConnectionCounts, EngineOptions, Io, WorkerNews, WorkerTraffic } from './connections.js';
+import type {
+  Carried,
+  ConnectionCounts,
+  EngineOptions,
+  Io,
+  QueuedBytes,
+  SocketTraffic,
+  WorkerNews,
+  WorkerTraffic,
+} from './connections.js';
 import type { NativeDescriptors, NativeRefusals } from './descriptors.js';
 import type { ArenaFinding, ArenaOrigin } from './finding.js';
 import type { NativeForwarding } from './forwarding.js';
@@ -267,6 +276,10 @@ export interface NativeWorker
   connections(): ConnectionCounts;
   takeRefusals(): NativeRefusals;
   takeTraffic(): WorkerTraffic;
+  /** The sockets that have carried most since the last call. */
+  takeSockets(): SocketTraffic[];
+  /** In those sockets, at this moment. */
+  queuedBytes(): QueuedBytes;
 
   // The methods below take segment locks one after the other, which takes microseconds to some milliseconds.
 

@@ -84,6 +84,25 @@ export interface WorkerTraffic {
   readonly requests: number;
   /** The keys of a uniform sample of them. Only the first 256 bytes of a key are kept. */
   readonly keys: readonly { readonly slot: number; readonly key: Buffer; readonly isOwn: boolean }[];
+  /** The present size of each of these keys' values. */
+  readonly valueBytes: readonly number[];
+}
+
+/** What a socket has carried since the last look (native/server/io/socket_meter.h). */
+export interface SocketTraffic {
+  readonly connection: number;
+  /** It is this worker's link to a peer. */
+  readonly isReplication: boolean;
+  /** It is that of a client, or of a node that forwards to this one. */
+  readonly isClient: boolean;
+  readonly sentBytes: number;
+  readonly receivedBytes: number;
+}
+
+/** The bytes that wait for the network: of clients' requests and responses, and for the copies on other nodes. */
+export interface QueuedBytes {
+  readonly serving: number;
+  readonly replication: number;
 }
 
 /** A frame that JavaScript responds to: hello, topology, subscribe, stats. Buffers are copies. */

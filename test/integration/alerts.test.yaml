@@ -167,6 +167,15 @@ tests:
     promql_expr_test:
       - { eval_time: 5m, expr: *firing, exp_samples: [] }
       - { eval_time: 7m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeMemoryShort"}', value: 1 }] }
+  - name: the links of two nodes are full
+    interval: 1m
+    input_series:
+      - { series: 'henge_overloaded{instance="a",resource="network"}', values: 0x2 1x4 0x2 }
+      - { series: 'henge_overloaded{instance="b",resource="network"}', values: 0x2 1x4 0x2 }
+    promql_expr_test:
+      - { eval_time: 3m, expr: *firing, exp_samples: [] }
+      - { eval_time: 6m, expr: *firing, exp_samples: [{ labels: '{alertname="HengeClusterOverloaded"}', value: 1 }] }
+      - { eval_time: 9m, expr: *firing, exp_samples: [] }
   - name: requests are refused
     interval: 1m
     input_series:

@@ -65,6 +65,8 @@ class Loop {
   int32_t dialSibling(uint32_t workerIndex);
   // The IP address of the other end; empty: it has none, or the connection has ended.
   std::string addressOf(int32_t connection);
+  // -1: the connection has ended.
+  int descriptorOf(int32_t connection) { return sockets_->descriptorOf(connection); }
   // Whether the connection must not stay as a client's, because its descriptor is kept for nodes. Counts the refusal.
   bool refusesClient(int32_t connection);
   // Those since the last call.

@@ -32,9 +32,10 @@ export function reliefMsMax(
 function awaitedBy(self: string, { epoch, members }: TopologyView, alive: Alive): TopologyView['members'] {
   return members.filter(({ name, state, isResting }) => {
     if (name === self) return isResting !== true;
-    const record = alive.get(name);
-    if (state === 'away' || record === undefined) return false;
-    // Slots that are being taken over count as possible losses, and keep a node from being in sync.
-    return record.epoch < epoch || (record.possibleLossSlots > 0 && record.syncedEpoch < epoch);
+    return state !== 'away' && isTakingOver(alive.get(name), epoch);
   });
 }
+
+/** Slots that are being taken over count as possible losses, and keep a node from being in sync. */
+export const isTakingOver = (record: AliveRecord | undefined, epoch: number): boolean =>
+  record !== undefined && (record.epoch < epoch || (record.possibleLossSlots > 0 && record.syncedEpoch < epoch));

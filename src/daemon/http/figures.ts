@@ -12,7 +12,8 @@ import {
 } from '../../cluster/index.js';
 import { type MemoryKinds, standingOf } from '../../ring/index.js';
 import { askMembers, presentStats, RESPONSE_MS_MAX, responseOf } from '../../status/ask-members.js';
-import { assess } from '../../status/assessment.js';
+import { assess, type ClusterFinding } from '../../status/assessment.js';
+import { type Sight, withCulprits } from '../../status/culprits.js';
 import { EVERY_MS, type Past, type Summary } from '../../status/history.js';
 import { type ClusterRefusal, type NodeRefusals, sumRefusals } from '../../status/refused-commands.js';
 import { ifLinked, regionWarnings } from '../../status/region-warnings.js';
@@ -88,7 +89,7 @@ export async function readMemories(node: NodeState): Promise<ReadonlyMap<string,
 
 /** The traffic of all nodes, each part with the name of its node. The busiest come first. */
 type ClusterTraffic = {
-  readonly [List in keyof Traffic]: readonly (Traffic[List][number] & { readonly node: string })[];
+  readonly [List in 'clients' | 'keys' | 'slots']: readonly (Traffic[List][number] & { readonly node: string })[];
 };
 
 /** Asks all members. Those that do not respond are left out. */
@@ -131,8 +132,11 @@ export async function readRefusals(node: NodeState): Promise<ClusterRefusal[]> {
 export const refusalsFor = (caller: Caller, refusals: readonly ClusterRefusal[]): readonly ClusterRefusal[] =>
   hasRight(caller, 'admin') ? refusals : refusals.map((refusal) => ({ ...refusal, clients: [] }));
 
-export async function readTraffic(node: NodeState): Promise<ClusterTraffic> {
-  const responses = await askAll<Traffic>(node, { kind: 'traffic' });
+type TrafficResponses = readonly { readonly name: string; readonly response: Traffic }[];
+
+export const readTraffic = (node: NodeState): Promise<TrafficResponses> => askAll<Traffic>(node, { kind: 'traffic' });
+
+function merged(responses: TrafficResponses): ClusterTraffic {
   const all = <T extends Rated>(listIn: (traffic: Traffic) => readonly T[]) => {
     const entries = responses.flatMap(({ name, response }) =>
       listIn(response).map((entry) => ({ node: name, ...entry })),
@@ -142,12 +146,29 @@ export async function readTraffic(node: NodeState): Promise<ClusterTraffic> {
   return { clients: all(({ clients }) => clients), keys: all(({ keys }) => keys), slots: all(({ slots }) => slots) };
 }
 
-/** The part that a caller may see. Keys are users' data, so they need the right to read them, or the role `admin`. */
-export function trafficFor(caller: Caller, { clients, keys, slots }: ClusterTraffic): ClusterTraffic {
+/** Keys are users' data, so they need the right to read them, or the role `admin`. */
+function sightOf(caller: Caller): Sight {
   const isAdmin = hasRight(caller, 'admin');
+  return { seesClients: isAdmin, seesKey: (key) => isAdmin || hasRight(caller, 'read', key) };
+}
+
+/** The part that a caller may see. */
+export function trafficFor(caller: Caller, responses: TrafficResponses): ClusterTraffic {
+  const [{ clients, keys, slots }, { seesClients, seesKey }] = [merged(responses), sightOf(caller)];
   const shown = keys.flatMap(({ key, ...entry }) => {
     const bytes = Buffer.from(key, 'latin1');
-    return isAdmin || hasRight(caller, 'read', bytes) ? { key: bytes.toString(), ...entry } : [];
+    return seesKey(bytes) ? { key: bytes.toString(), ...entry } : [];
   });
-  return { clients: isAdmin ? clients : [], keys: shown, slots };
+  return { clients: seesClients ? clients : [], keys: shown, slots };
+}
+
+/** Adds the clients and keys behind an overload, as far as the caller may see them. */
+export async function findingFor(
+  caller: Caller,
+  finding: ClusterFinding,
+  read: () => Promise<TrafficResponses>,
+): Promise<ClusterFinding> {
+  if (finding.code !== 'overloaded') return finding;
+  const traffics = (await read()).flatMap(({ name, response }) => (finding.nodes.includes(name) ? response : []));
+  return withCulprits(finding, traffics, sightOf(caller));
 }

@@ -10,6 +10,7 @@ import { ConfigError } from '../config/config.js';
 import type { Logger } from '../log/log.js';
 import type { Timeline } from '../log/timeline.js';
 import {
+  findingFor,
   readCluster,
   readHistory,
   readRefusals,
@@ -82,7 +83,8 @@ export class Pages {
     '/v1/cluster': async (caller) => {
       const view = await this.#view();
       const rights = { roles: caller.roles, maySeeKeys: visiblePrefixes(caller).length > 0 };
-      return jsonReply(200, { ...view, happened: this.parts.timeline.latest, ...rights });
+      const findings = await Promise.all(view.findings.map((one) => findingFor(caller, one, this.#traffic)));
+      return jsonReply(200, { ...view, findings, happened: this.parts.timeline.latest, ...rights });
     },
     '/v1/history': async () => jsonReply(200, await this.#history()),
     '/v1/load': async () => jsonReply(200, { load: await this.#shares() }),

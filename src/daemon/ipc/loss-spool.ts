@@ -1,4 +1,4 @@
-/** A worker without a primary process leaves the losses that it notices in a file, for the node's next daemon. */
+/** Keeps losses in a file for the node's next daemon: those of orphaned workers, and of a stop without a registry. */
 import { appendFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { z } from 'zod';
 

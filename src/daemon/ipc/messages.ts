@@ -17,6 +17,7 @@ import type {
 } from '../../cluster/index.js';
 import type { HealthReport } from '../../status/health.js';
 import type { Past } from '../../status/history.js';
+import type { Pressure } from '../../status/overload.js';
 import type { RegionResponse } from '../../status/region-responses.js';
 import type { SlotSample, Traffic } from '../../status/reports.js';
 import type { CertificateFiles, CertificatePems, ConnectionCounts, Io } from '../../store/index.js';
@@ -82,6 +83,7 @@ export type ToWorker =
 export interface WorkerReport extends ConnectionCounts, RefusalCounts {
   /** Processor time of the whole process, its native thread included. */
   readonly cpuSeconds: number;
+  readonly slowedWrites?: number;
 }
 
 /** The person or program that gives a command. */
@@ -116,7 +118,12 @@ export type FromWorker =
   | { readonly kind: 'usage'; readonly id: number; readonly report?: UsageReport }
   | { readonly kind: 'ready'; readonly ports: Ports; readonly io: Io }
   | { readonly kind: 'failed'; readonly message: string }
-  | ({ readonly kind: 'report'; readonly traffic: Traffic; readonly sample: SlotSample } & WorkerReport)
+  | ({
+      readonly kind: 'report';
+      readonly traffic: Traffic;
+      readonly sample: SlotSample;
+      readonly pressure: Pressure;
+    } & WorkerReport)
   /** From the worker that does the node's background work, every second and when it changes. */
   | ({ readonly kind: 'cluster' } & ClusterReport)
   /** Acknowledged writes of so many slots are lost. They are among `doubtful`, which has a bit for each slot. */
@@ -127,6 +134,8 @@ export type FromWorker =
       readonly doubtful: number[];
       readonly nodeNumbers: number[];
     }
+  /** This node has sent items to a peer that takes slots over. */
+  | { readonly kind: 'pulled'; readonly peer: number }
   /** The worker uses this version of the prefixes that other regions follow. */
   | { readonly kind: 'sharing'; readonly counter: number }
   /** A newer topology that the worker learned from another node and has installed. */

@@ -2,14 +2,17 @@
  * Writes the losses that this node notices into the registry (cluster/losses.ts), where they outlive the node. Until
  * the registry has taken one, the node shows it by itself.
  *
- * Workers notice a loss at the end of a failover. Three losses need no failover, and are noticed here: the only holder
- * of some slots starts empty, a new node succeeds all members, or a node leads slots whose values are too large for it.
+ * Workers notice a loss at the end of a failover. Other losses are noticed here: the only holder of some slots starts
+ * empty, a new node succeeds all members, a node leads slots whose values are too large for it, or it stops with writes
+ * that no other node has.
  */
 import {
   baseOf,
   type ControlPlane,
   countSlots,
   eitherBits,
+  hasSlot,
+  isNoSlot,
   LossRecord,
   type LossReport,
   type LossSummary,
@@ -19,8 +22,8 @@ import {
   withLoss,
 } from '../../cluster/index.js';
 import { leaderFinder, SLOTS } from '../../ring/index.js';
-import type { NativeArena } from '../../store/index.js';
-import { takeSpooledLosses } from '../ipc/loss-spool.js';
+import type { NativeArena, SlotBits } from '../../store/index.js';
+import { spoolLoss, takeSpooledLosses } from '../ipc/loss-spool.js';
 import type { Asker } from '../ipc/messages.js';
 import { logClusterEvent } from '../log/cluster-events.js';
 import type { Logger } from '../log/log.js';
@@ -114,6 +117,27 @@ export class LossRecorder {
     const text = 'values that are too large for this node are lost: raise its --memory or --max-value';
     this.parts.log.warn({ event: 'values-too-large', slots: lost.size }, text);
     this.#notice(view.epoch, [self], (slot) => lost.has(slot));
+  }
+
+  /** Takes the slots in which this node's stop leaves writes behind (left-behind.ts). */
+  noticeStop({ epoch, members }: TopologyView, slots: SlotBits): void {
+    const self = members.filter(({ name }) => name === this.parts.name);
+    if (!isNoSlot(slots)) this.#notice(epoch, self, (slot) => hasSlot(slots, slot));
+  }
+
+  /** Leaves what the registry does not take in a file, for the node's next start. Never rejects. */
+  async close(path: string | undefined, cluster: string): Promise<void> {
+    await this.flush();
+    if (path === undefined) return;
+    const { plane, log } = this.parts;
+    try {
+      for (const { epoch, slots, doubtful, lostOn = [] } of this.#unwritten) {
+        const nodeNumbers = lostOn.flatMap((name) => plane.records.memberRecords.get(name)?.number ?? []);
+        spoolLoss(path, { cluster, epoch, slots, doubtful: [...doubtful], nodeNumbers });
+      }
+    } catch (err) {
+      log.warn({ event: 'loss-unrecorded', err }, 'a loss cannot be kept for the next start');
+    }
   }
 
   /** Makes one attempt to write what the registry lacks. Never rejects. */

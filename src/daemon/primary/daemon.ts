@@ -39,6 +39,7 @@ import { ifLinked } from '../../status/region-warnings.js';
 import type { RegionsStatus } from '../../status/regions.js';
 import type { PeerFigures } from '../../status/reports.js';
 import { changeWarnings, type MemberChange } from '../../status/shrinking.js';
+import { StallWatch } from '../../status/stall.js';
 import { Beat, monotonicMs } from '../../system/clock.js';
 import { until } from '../../system/until.js';
 import { pidRecordOf } from '../arena/pid-file.js';
@@ -65,6 +66,7 @@ import { featuresOf, lackingMembers } from '../membership/feature-gate.js';
 import { rest, runStopCommand } from '../membership/graceful-stop.js';
 import { HeldValues } from '../membership/held-values.js';
 import { Balancer } from '../membership/leader-balancer.js';
+import { LeftBehind } from '../membership/left-behind.js';
 import { LossRecorder } from '../membership/loss-recorder.js';
 import { changeMember, checkWeight, whereaboutsOf } from '../membership/member-record.js';
 import { operate } from '../membership/operator-commands.js';
@@ -81,6 +83,7 @@ import { SteadyLinks } from '../telemetry/link-figures.js';
 import type { Metrics, NodeFigures } from '../telemetry/metrics.js';
 import { UnderReplication } from '../telemetry/under-replication.js';
 import { clusterFacts, expiriesOf, Health, hasPeers } from './health-monitor.js';
+import { OverloadMonitor } from './overload-monitor.js';
 import { type DaemonParts, type Face, openParts } from './startup.js';
 import { Supervisor } from './supervisor.js';
 
@@ -103,6 +106,10 @@ export class Daemon implements NodeState {
   readonly #valueGate = new ValueGate();
   readonly #heldValues: HeldValues;
   readonly #links = new SteadyLinks();
+  readonly #stalls = new StallWatch();
+  #overloads: OverloadMonitor | undefined;
+  /** Set when a graceful stop begins. */
+  #leftBehind: LeftBehind | undefined;
   /** At the last scrape. */
   #underReplicatedSlots = 0;
   #registryBeat: Beat | undefined;
@@ -211,7 +218,11 @@ export class Daemon implements NodeState {
         pems: certificates?.read(),
       },
       onWorkers: () => this.#writePidFile(),
-      onReport: (report) => this.#plane.onReport(report),
+      onReport: (report) => {
+        this.#plane.onReport(report);
+        this.#leftBehind?.onReport(report);
+      },
+      onPulled: (peer) => this.#leftBehind?.onFetched(peer),
       onLoss: (loss) => this.#losses.record({ ...loss, doubtful: Uint8Array.from(loss.doubtful) }),
       onTopology: (view) => this.#plane.onPeerView(view),
       operate: async (command, by) => {
@@ -283,6 +294,7 @@ export class Daemon implements NodeState {
       files: this.#restartCheck.facts,
       quotas: this.#quotas.facts,
       peers: this.#peerFigures(),
+      overload: this.#overloads?.overload,
       ...clusterFacts(this.#plane, this.parts.registry, this.parts.face.certificates),
     };
   }
@@ -297,7 +309,7 @@ export class Daemon implements NodeState {
   }
 
   get rebalance(): RebalanceStatus {
-    return this.#plane.rebalance;
+    return this.#stalls.correct(this.#plane.rebalance);
   }
 
   /** Resolves when the node was asked to leave and other nodes lead its slots. */
@@ -361,8 +373,11 @@ export class Daemon implements NodeState {
    */
   async prepareToStop(signal: AbortSignal): Promise<void> {
     this.#isStopping = true;
+    if (this.topology.rf > 1 && this.#others.length > 0)
+      this.#leftBehind = new LeftBehind(this.parts.membership.self.number, this.#plane, this.#plane.member.copies);
     if (this.parts.config.drainOnStop) await this.#leave(signal);
     else if (this.topology.rf > 1) await rest(this.#plane, this.parts.log, signal, this.parts.config.farewell);
+    this.#leftBehind?.endWait();
   }
 
   async #leave(signal: AbortSignal): Promise<void> {
@@ -445,9 +460,11 @@ export class Daemon implements NodeState {
     );
     void this.#restartCheck.look();
     face.health.started(() => this.#facts());
+    this.#overloads = new OverloadMonitor(this.#supervisor, this.#plane, log);
     const refusals = new RefusedCommandsLog(arena, log);
     this.#refusalsBeat = new Beat(REFUSALS_LOOK_MS, () => {
       refusals.look(performance.now());
+      this.#stalls.look(this.#adopted, this.#plane.alive.values(), performance.now());
       this.#lookAtValues();
     });
     this.#registryBeat = new Beat(WRITE_CHECK_LOOK_MS, () => {
@@ -551,6 +568,7 @@ export class Daemon implements NodeState {
     this.#leaving.close();
     this.#balancer.close();
     this.#refusalsBeat?.close();
+    this.#overloads?.close();
     this.#registryBeat?.close();
     face.certificates?.close();
     this.parts.log.info({ event: 'draining' }, 'draining');
@@ -561,9 +579,10 @@ export class Daemon implements NodeState {
     const isOrderly = await this.#supervisor.drain();
     if (!isOrderly) this.parts.log.warn({ event: 'drain-forced' }, 'a worker did not end by itself');
     await this.#orphansEnded;
+    if (this.#leftBehind !== undefined) this.#losses.noticeStop(this.topology, this.#leftBehind.slots(arena));
     // The workers' last report may have come before their last write.
     await new Promise<void>((resolve) => this.#plane.loneWrites.record(arena.loneWriteEpoch(), resolve));
-    await this.#losses.flush();
+    await this.#losses.close(pidFile.lossSpool, this.parts.membership.topology.value.cluster);
     // Killed workers have been reaped by now, so the memory is in order.
     arena.close(true);
     this.#isArenaClosed = true;

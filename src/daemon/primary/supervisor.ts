@@ -25,6 +25,7 @@ import {
 import { backoffMs, reasonOf } from '../../protocol/index.js';
 import type { HealthReport } from '../../status/health.js';
 import { History } from '../../status/history.js';
+import type { Pressure } from '../../status/overload.js';
 import type { Traffic } from '../../status/reports.js';
 import type { NativeArena } from '../../store/index.js';
 import { Beat } from '../../system/clock.js';
@@ -86,6 +87,7 @@ interface WorkerState {
   isReady: boolean;
   report: WorkerReport;
   traffic: Traffic;
+  pressure: Pressure | undefined;
   /** The topology at its last report. */
   topology: TopologyView;
   restart: NodeJS.Timeout | undefined;
@@ -119,10 +121,18 @@ const NO_TOTALS = {
   delivered: 0,
   messageGaps: 0,
   tooFewCopies: 0,
+  slowedWrites: 0,
 };
 const NO_REFUSALS = { outOfDescriptors: 0, certificatesRefused: 0 };
 const NO_REPORT: WorkerReport = { ...NOTHING_OPEN, ...NO_TOTALS, ...NO_REFUSALS, cpuSeconds: 0 };
-const VACANT = { worker: undefined, isReady: false, report: NO_REPORT, traffic: NO_TRAFFIC, sharingCounter: Infinity };
+const VACANT = {
+  worker: undefined,
+  isReady: false,
+  report: NO_REPORT,
+  traffic: NO_TRAFFIC,
+  pressure: undefined,
+  sharingCounter: Infinity,
+};
 
 export interface SupervisorParts {
   readonly arena: NativeArena;
@@ -133,6 +143,7 @@ export interface SupervisorParts {
   /** A report on the node's replicas, from the worker that does the background work. */
   readonly onReport: (report: ClusterReport) => void;
   readonly onLoss: (loss: Extract<FromWorker, { kind: 'writes-lost' }>) => void;
+  readonly onPulled: (peer: number) => void;
   /** A worker learned of a newer topology from another node. */
   readonly onTopology: (topology: TopologyView) => void;
   /** An operator's command came to a worker. Rejects with a sentence when it cannot be done. */
@@ -206,6 +217,10 @@ export class Supervisor {
 
   get load(): NodeLoad {
     return this.#load.read(performance.now(), this.#boot.topology.epoch);
+  }
+
+  get pressures(): readonly Pressure[] {
+    return this.#states.flatMap(({ pressure }) => pressure ?? []);
   }
 
   /** Sums over all workers; totals include dead ones. */
@@ -288,6 +303,7 @@ export class Supervisor {
       } else if (message.kind === 'report') {
         state.report = message;
         state.traffic = message.traffic;
+        state.pressure = message.pressure;
         this.#load.add(message.sample, [state.topology, this.#boot.topology], performance.now());
         state.topology = this.#boot.topology;
         state.reports++;
@@ -295,6 +311,8 @@ export class Supervisor {
         this.parts.onReport(message);
       } else if (message.kind === 'writes-lost') {
         this.parts.onLoss(message);
+      } else if (message.kind === 'pulled') {
+        this.parts.onPulled(message.peer);
       } else if (message.kind === 'sharing') {
         state.sharingCounter = message.counter;
       } else if (message.kind === 'topology') {
@@ -382,5 +400,8 @@ export class Supervisor {
 
 function addReports(a: WorkerReport, b: WorkerReport): WorkerReport {
   const names = Object.keys(NO_REPORT) as (keyof WorkerReport)[];
-  return Object.fromEntries(names.map((name) => [name, a[name] + b[name]])) as Record<keyof WorkerReport, number>;
+  return Object.fromEntries(names.map((name) => [name, (a[name] ?? 0) + (b[name] ?? 0)])) as Record<
+    keyof WorkerReport,
+    number
+  >;
 }

@@ -18,6 +18,7 @@ import { standingOf } from '../../ring/index.js';
 import { cutLinksOf, observeRecords } from '../../status/assessment.js';
 import type { Expiry } from '../../status/expiries.js';
 import { examine, type NodeFacts } from '../../status/health.js';
+import { RESOURCES } from '../../status/overload.js';
 import { shareBytesOf, worstLosses } from '../../status/protected-share.js';
 import type { RegionsStatus } from '../../status/regions.js';
 import type { LoadFigures } from '../../status/reports.js';
@@ -199,6 +200,12 @@ const METRICS: readonly MetricRow[] = [
   ],
   ['henge_peer_link_slow', '1 while the link is much slower than others, and neither end is slow', slowLinks, 'peer'],
   [
+    'henge_overloaded',
+    "1 while clients ask for more than this node's network, replication or processor can carry",
+    ({ overload }) => RESOURCES.map((resource) => [resource, Number(overload?.full.includes(resource) === true)]),
+    'resource',
+  ],
+  [
     'henge_lagging',
     '1 while replicas on this node lag too far behind to serve nearest reads',
     ({ copies }) => Number(copies.isLagging === true),
@@ -335,6 +342,7 @@ const METRICS: readonly MetricRow[] = [
     'Requests at quorum or all that were refused for lack of copies, repeats included',
     'tooFewCopies',
   ],
+  ['henge_slowed_writes_total', 'Writes that were slowed to the pace of a copy', 'slowedWrites'],
   ['henge_out_of_memory_total', 'Writes refused for lack of memory', 'outOfMemory'],
   ['henge_protections_refused_total', 'Writes refused at the limit of protected bytes', 'protectionsRefused'],
   ['henge_protections_lost_total', 'Protected items that this node had no room to protect', 'protectionsLost'],

@@ -285,6 +285,7 @@ export class Control {
       warnings: this.health.warnings.map(({ text }) => text),
       usersFingerprint: this.health.usersFingerprint,
       losses: this.health.losses,
+      overload: this.health.overload,
       ...this.health.peers,
       unreachable: this.core.unreachable,
       isCoordinator: this.health.isCoordinator,

@@ -33,6 +33,7 @@ import type { FromWorker, LackingMembers, ToWorker, WorkerBoot } from '../ipc/me
 import { logClusterEvent } from '../log/cluster-events.js';
 import { createLog } from '../log/log.js';
 import { Refusals } from '../log/refused-connections.js';
+import { PressureMeter } from '../telemetry/pressure.js';
 import { Control } from './control.js';
 import { DataPlane } from './data-plane.js';
 import { Inspector } from './inspection/inspector.js';
@@ -88,12 +89,14 @@ class NodeWorker {
   readonly #operators: OperatorEndpoint;
   readonly #certificates: NativeCertificates | undefined;
   readonly #refusals = new Refusals(log);
+  readonly #pressure: PressureMeter;
   #isDraining = false;
 
   constructor(private readonly boot: WorkerBoot) {
     const { config, self, secret, certificateFiles, pems } = boot;
     const arena = this.#addon.attach(boot.arenaPath);
     this.#native = arena.worker();
+    this.#pressure = new PressureMeter(this.#native);
     if (config.scripts && !this.#native.enableScripts(config.scriptTimeout)) throw missingLua();
     const inspector = new Inspector({ native: this.#native, arena, startedAtMs: boot.startedAtMs });
     this.#operators = new OperatorEndpoint(tell, () => SlotSets.read(this.#native).led, inspector);
@@ -127,6 +130,7 @@ class NodeWorker {
       log: (event, details) => {
         logClusterEvent(log, event, details);
         if (event === 'writes-lost') this.#tellLoss(details);
+        if (event === 'pulled') tell({ kind: 'pulled', peer: Number(details.peer) });
       },
     });
     const users =
@@ -184,7 +188,10 @@ class NodeWorker {
   #report(): void {
     this.#control.look();
     this.#refusals.take(this.#native.takeRefusals(), this.#addon.descriptors(1).limit);
-    tell({ kind: 'report', ...this.#plane.report(), ...this.#refusals.counts, ...this.#plane.traffic.read() });
+    const sockets = this.#native.takeSockets();
+    const { traffic, sample } = this.#plane.traffic.read(sockets);
+    const pressure = this.#pressure.read(sockets, sample);
+    tell({ kind: 'report', ...this.#plane.report(), ...this.#refusals.counts, traffic, sample, pressure });
   }
 
   /** Resolves to the TCP port. */

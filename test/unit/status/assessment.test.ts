@@ -45,6 +45,14 @@ it('with three copies a cut link leaves a quorum, and with one nobody is told to
   expect(assessed(told, 1).findings).toMatchObject([{ remedy: 'Mend the network between them.' }]);
 });
 
+it.each<Told>([{ state: 'returning' }, { state: 'away' }, { overload: { full: ['replication'] } }])(
+  'nobody is told to stop a node beside a member with %j',
+  (c) => {
+    const { findings } = assessed({ a: { unreachable: ['b'] }, b: {}, c });
+    expect(findings.find(({ code }) => code === 'cut-link')?.remedy).toBe('Mend the network between them.');
+  },
+);
+
 it('a cut link to a joining node affects the slots that it gets', () => {
   const { cutSlots, copiesMin } = assessed({ a: { unreachable: ['c'] }, b: {}, c: { isJoining: true } });
   expect([cutSlots > 0, copiesMin]).toEqual([true, 2]);

@@ -69,7 +69,8 @@ function drawHeader({ epoch, nodes, rf, copiesMin, underReplicatedSlots, finding
     underReplicatedSlots > 0 ? `as few as ${copiesText(copiesMin, rf)}` : `${copyCount(copiesMin)} of each item`;
   const facts = [`epoch ${epoch}`, nodeCount(nodes.length), copies];
   $('summary').textContent = [...facts, `${coordinator?.name ?? 'nobody'} coordinates`].join(' · ');
-  const textOf = ({ text, remedy }) => printableLine(remedy ? `${text}. ${remedy}` : text);
+  const textOf = ({ text, cause, remedy }) =>
+    printableLine(text + (cause ? `; ${cause}` : '') + (remedy ? `. ${remedy}` : ''));
   $('trouble').textContent = findings.filter(isAlarming).map(textOf).join('\n');
   const others = findings.filter((finding) => !isAlarming(finding)).map(textOf);
   const warnings = [...others, ...droppedLines(rebalance), ...(load?.limit ? [limitText(load.limit)] : [])];
