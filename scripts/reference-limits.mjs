@@ -90,6 +90,7 @@ const connections = () => [
 least progress.`,
   limits(
     ['time for the handshake, with TLS', time(`${CONNECTIONS}#HELLO_TICKS_MAX`)],
+    ['wait of a TLS handshake for its turn, before that', time(`${CONNECTIONS}#HANDSHAKE_WAIT_TICKS_MAX`)],
     ['time in which a client reads none of its waiting responses', time(`${CONNECTIONS}#BLOCKED_TICKS_MAX`)],
     ['requests, transactions and unread responses of all clients of a worker', bytes(`${CONNECTIONS}#heldBytesMax`)],
   ),

@@ -12,6 +12,8 @@ constexpr uint32_t ticks(uint64_t ms) { return static_cast<uint32_t>(ms / TICK_M
 constexpr uint32_t LOOK_TICKS = ticks(1'000);
 // A client says hello at once; five seconds cover a lost packet's retransmissions.
 constexpr uint32_t HELLO_TICKS_MAX = ticks(5'000);
+// A TLS handshake may wait this long for its turn. The delay is the node's own, and a closed client would dial again.
+constexpr uint32_t HANDSHAKE_WAIT_TICKS_MAX = ticks(30'000);
 // A connection that takes none of its bytes for this long is closed: the other end is gone or stuck.
 constexpr uint32_t BLOCKED_TICKS_MAX = ticks(30'000);
 // Time for the other end to read its last response: closing a socket with unread bytes resets the connection.

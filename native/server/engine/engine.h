@@ -135,6 +135,8 @@ class Engine final : public Inlet {
   // Closes the connection after all its frames were sent.
   void finish(int32_t connection) { said_.push_back({connection, nullptr}); }
   void hangUp(int32_t connection) { hungUp_.push_back(connection); }
+  // If the connection has yet to greet, it has this long from now on.
+  void expectHello(int32_t connection, uint32_t withinTicks);
   // Runs no further requests of clients. Redis clients know no farewell: the commands that were read from them are run
   // and get their responses, and then their connections end.
   void dismissClients();

@@ -58,6 +58,12 @@ void Engine::shedConnections() {
   }
 }
 
+void Engine::expectHello(int32_t number, uint32_t withinTicks) {
+  Connection* connection = connections_.find(number);
+  if (connection == nullptr || connection->isEnding() || connection->endsAtTick == NEVER) return;
+  connection->endsAtTick = tick_ + withinTicks;
+}
+
 // The connection has completed its HELLO, or has ended.
 void Engine::makeKnown(Connection& connection) {
   if (!connection.isStranger()) return;

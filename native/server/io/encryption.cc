@@ -74,8 +74,11 @@ void Encryption::shake(Line& line, std::string_view bytes) {
     return;
   }
   if (line.stream->isFresh() && !isTls(bytes)) return refuse(line, bytes);
-  handshakes_.begin({line.connection, std::move(line.stream), std::string(bytes), {},
-                     addressOf(sockets_.descriptorOf(line.connection))});
+  HandshakeStep step = {line.connection, std::move(line.stream), std::string(bytes), {},
+                        addressOf(sockets_.descriptorOf(line.connection))};
+  if (!step.stream->isFresh()) return handshakes_.resume(std::move(step));
+  line.ticket = handshakes_.begin(std::move(step));
+  engine_.expectHello(line.connection, HANDSHAKE_WAIT_TICKS_MAX);
 }
 
 void Encryption::goOn() {
@@ -84,6 +87,7 @@ void Encryption::goOn() {
     if (step.stream->state() == TlsStream::State::BROKEN) onFailure_(step.address, step.stream->failure());
     Line* line = lines_.find(step.connection);
     if (line == nullptr || line->isOver) continue;
+    if (std::exchange(line->ticket, 0) != 0) engine_.expectHello(line->connection, HELLO_TICKS_MAX);
     line->stream = std::move(step.stream);
     output_ = std::move(step.output);
     if (!output_.empty()) tell(*line);
@@ -116,8 +120,15 @@ void Encryption::breakOff(Line& line) {
   else engine_.finish(line.connection);
 }
 
-void Encryption::lost(int32_t connection) {
+// A later step of a handshake runs even so: it may tell why the other end has left.
+void Encryption::forget(int32_t connection) {
+  const Line* line = lines_.find(connection);
+  if (line != nullptr && line->ticket != 0) handshakes_.cancel(line->ticket);
   lines_.remove(connection);
+}
+
+void Encryption::lost(int32_t connection) {
+  forget(connection);
   engine_.lost(connection);
 }
 
@@ -191,7 +202,7 @@ void Encryption::finish(int32_t connection) {
 
 void Encryption::close(int32_t connection) {
   sockets_.close(connection);
-  lines_.remove(connection);
+  forget(connection);
 }
 
 }  // namespace henge

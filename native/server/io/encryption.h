@@ -9,7 +9,7 @@
 // and offers them again, and write() skips them: `aheadBytes` says how many.
 //
 // Accepted connections shake hands on another thread (handshakes.h), which has their stream meanwhile. The engine
-// closes those that have not finished within the time for HELLO.
+// closes those that have not finished within the time for HELLO, which begins anew when their turn has come.
 #pragma once
 
 #include <cstdint>
@@ -63,6 +63,7 @@ class Encryption final : public Inlet, public Outlet {
     int32_t connection = -1;
     std::unique_ptr<TlsStream> stream;  // nullptr: the thread of the handshakes has it
     std::string early;                  // received meanwhile
+    uint64_t ticket = 0;      // of the handshake's first step, until that is done
     bool isOver = false;      // its further input is ignored
     std::string unsent;       // encrypted bytes that the socket has not taken
     size_t aheadBytes = 0;    // how many of the engine's unsent bytes are encrypted in `unsent` already
@@ -73,6 +74,7 @@ class Encryption final : public Inlet, public Outlet {
   void shake(Line& line, std::string_view bytes);
   void refuse(Line& line, std::string_view hello);
   void breakOff(Line& line);
+  void forget(int32_t connection);
 
   Engine& engine_;
   Sockets& sockets_;

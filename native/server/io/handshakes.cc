@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <sys/resource.h>
 
+#include <iterator>
 #include <utility>
 
 namespace henge {
@@ -27,10 +28,27 @@ Handshakes::~Handshakes() {
   sem_destroy(&hasNews_);
 }
 
-void Handshakes::begin(HandshakeStep step) {
+uint64_t Handshakes::begin(HandshakeStep step) {
+  uint64_t ticket = 0;
   {
     const std::lock_guard<std::mutex> hold(mutex_);
-    waiting_.push_back(std::move(step));
+    if (fresh_.empty()) isNewestFirst_ = false;
+    ticket = ++lastTicket_;
+    fresh_.emplace(ticket, std::move(step));
+  }
+  sem_post(&hasNews_);
+  return ticket;
+}
+
+void Handshakes::cancel(uint64_t ticket) {
+  const std::lock_guard<std::mutex> hold(mutex_);
+  if (fresh_.erase(ticket) > 0) isNewestFirst_ = true;
+}
+
+void Handshakes::resume(HandshakeStep step) {
+  {
+    const std::lock_guard<std::mutex> hold(mutex_);
+    begun_.push_back(std::move(step));
   }
   sem_post(&hasNews_);
 }
@@ -40,6 +58,21 @@ std::vector<HandshakeStep> Handshakes::takeDone() {
   return std::exchange(done_, {});
 }
 
+// The step has no stream if none waits.
+HandshakeStep Handshakes::takeNext() {
+  const std::lock_guard<std::mutex> hold(mutex_);
+  HandshakeStep step = {};
+  if (!begun_.empty()) {
+    step = std::move(begun_.front());
+    begun_.pop_front();
+  } else if (!fresh_.empty()) {
+    const auto next = isNewestFirst_ ? std::prev(fresh_.end()) : fresh_.begin();
+    step = std::move(next->second);
+    fresh_.erase(next);
+  }
+  return step;
+}
+
 void Handshakes::run() {
   // On Linux this changes the calling thread alone.
   setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + NICENESS);
@@ -47,10 +80,8 @@ void Handshakes::run() {
   for (;;) {
     while (sem_wait(&hasNews_) != 0) continue;  // interrupted by a signal
     if (isEnding_) return;
-    hold.lock();
-    HandshakeStep step = std::move(waiting_.front());
-    waiting_.pop_front();
-    hold.unlock();
+    HandshakeStep step = takeNext();
+    if (step.stream == nullptr) continue;
     step.input.erase(0, step.stream->shake(step.input, &step.output));
     hold.lock();
     done_.push_back(std::move(step));

@@ -27,6 +27,7 @@ export class Connections {
   readonly #all = new Set<Connection>();
   readonly #byAddress = new Map<string, Connection>();
   readonly #bySocket = new WeakMap<Socket, Connection>();
+  readonly #addon = loadAddon();
   readonly #spareTimer = setInterval(() => this.#spareDescriptors(), SPARE_LOOK_MS).unref();
   /** Set while the server closes. */
   #onEmpty: (() => void) | undefined;
@@ -77,7 +78,7 @@ export class Connections {
   /** Closes the oldest connections while the process is short of file descriptors. */
   #spareDescriptors(): void {
     for (;;) {
-      const { limit, free } = loadAddon().descriptors(SPARE_DESCRIPTORS_MAX);
+      const { limit, free } = this.#addon.descriptors(SPARE_DESCRIPTORS_MAX);
       if (free >= Math.min(SPARE_DESCRIPTORS_MAX, limit / 4)) return;
       if (this.size <= CONNECTIONS_MIN) {
         if (free === 0) this.refusals.descriptors(0, limit);

@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
+import { HandshakeQueue } from './handshake-queue.js';
 
 /** The first byte of a TLS connection; no HTTP request begins with it. */
 const TLS_HANDSHAKE = 0x16;
@@ -20,6 +21,7 @@ export class TlsLayer {
   /** With the ticket keys. */
   pems: Pems;
   readonly #server: Server;
+  readonly #handshakes = new HandshakeQueue((socket) => this.#server.emit('connection', socket));
 
   /** `serve` gets each connection when HTTP can begin on it. */
   constructor(
@@ -35,7 +37,7 @@ export class TlsLayer {
 
   accept(socket: Socket): void {
     onFirstByte(socket, HANDSHAKE_MS_MAX, (first) => {
-      if (first === TLS_HANDSHAKE) this.#server.emit('connection', socket);
+      if (first === TLS_HANDSHAKE) this.#handshakes.add(socket);
       else this.serve(socket);
     });
   }
