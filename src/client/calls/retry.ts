@@ -188,3 +188,10 @@ export function reconnectDelayMs(attempts: number, random: () => number, isRefus
   const [firstMs, msMax] = isRefused ? [REFUSED_MS, REFUSED_MS_MAX] : [RECONNECT_MS, RECONNECT_MS_MAX];
   return Math.ceil(withJitter(backoffMs(attempts, { firstMs, msMax }), random));
 }
+
+/** Each refusal costs a full node a whole handshake. The limit is the longest time that a free place stays unused. */
+const CROWDED_BACKOFF = { firstMs: RECONNECT_MS, msMax: 2_000 };
+
+/** Least pause before the next attempt at a node that has too many clients. */
+export const crowdedDelayMs = (rounds: number, random: () => number): number =>
+  rounds === 0 ? 0 : Math.ceil(withJitter(backoffMs(rounds, CROWDED_BACKOFF), random));

@@ -4,7 +4,7 @@
  */
 
 import type { Socket } from 'node:net';
-import { Opcode, type ResponseFrame, Role, readResponse, reasonOf, Status } from '../../protocol/index.js';
+import { backoffMs, Opcode, type ResponseFrame, Role, readResponse, reasonOf, Status } from '../../protocol/index.js';
 import { endpointOf } from '../base/address.js';
 import { steadyTimeout } from '../base/clock.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
@@ -35,6 +35,13 @@ export interface ConnectionEvents {
 const HELLO_RESPONSE_BYTES_MAX = 4_096;
 /** Time for each round trip of the handshake. A node that needs longer counts as unreachable. */
 const GREETING_MS_MAX = 2_000;
+/** The same once the node has responded, so that its work is not wasted. By then it closes the connection itself. */
+const BEGUN_MS_MAX = 6_000;
+/**
+ * The wait for TLS grows while a node accepts connections and leaves them waiting. Unlike a pause between attempts,
+ * that keeps the client's place in the queue, and ends at once if the node responds or is restarted.
+ */
+const TLS_WAIT = { firstMs: GREETING_MS_MAX, msMax: 8_000 };
 /** A forwarder refuses these requests of a handshake because of their target, not because of this client. */
 const FOR_TARGET: readonly number[] = [Opcode.FORWARD, Opcode.NOOP];
 const OPCODE_AT = 4;
@@ -54,13 +61,16 @@ export class Connection implements FrameSink {
   /** The opcode of the handshake's latest request. */
   #asked = 0;
   #stepAt = 0;
+  #stage: 'dialled' | 'accepted' | 'begun' = 'dialled';
   /** How long each request of the handshake took. */
   readonly roundTripsMs: number[] = [];
 
+  /** `patience`: how often the wait for TLS is doubled. */
   constructor(
     readonly address: string,
     { name, dial, credentials }: Pick<ConnectionSettings, 'name' | 'dial' | 'credentials'>,
     private events: ConnectionEvents,
+    patience = 0,
   ) {
     // The socket calls this before the first read, and after each one.
     const buffer = (): Buffer => this.#reader.space();
@@ -77,16 +87,19 @@ export class Connection implements FrameSink {
     this.#writesAtOnce = !isSecure && socket.writableLength === 0;
     const binding = () => bindingOf(socket, isSecure);
     this.#introduction = this.#handshake({ role: Role.CLIENT, name, credentials, binding });
-    this.#socket.once(isSecure ? 'secureConnect' : 'connect', () => this.#introduce());
-    // Until TCP has connected, no failure is one of TLS, whatever the error looks like.
-    let speaksTls = false;
     this.#socket.once('connect', () => {
-      speaksTls = isSecure;
-      if (isSecure) this.#beginStep();
+      this.#stage = 'accepted';
+      if (isSecure) this.#beginStep(backoffMs(patience, TLS_WAIT));
+    });
+    this.#socket.once(isSecure ? 'secureConnect' : 'connect', () => {
+      if (isSecure) this.#stage = 'begun';
+      this.#introduce();
     });
     // Responses that have arrived count, even if the socket ends before they are handled.
     for (const event of ['error', 'end', 'close']) this.#socket.once(event, this.readRest);
     this.#socket.once('error', (cause) => {
+      // Until TCP has connected, no failure is one of TLS, whatever the error looks like.
+      const speaksTls = isSecure && this.#stage !== 'dialled';
       const tlsFailure = speaksTls ? tlsFailureOf(cause, this.roundTripsMs.length > 0) : undefined;
       const code = tlsFailure === undefined ? 'CONNECTION_LOST' : 'PROTOCOL';
       this.close(`connection to ${address} failed: ${tlsFailure ?? reasonOf(cause)}`, code, cause);
@@ -94,7 +107,7 @@ export class Connection implements FrameSink {
     // 'end' comes some event-loop iterations before 'close', and a node that has closed its end reads nothing more.
     for (const event of ['end', 'close'])
       this.#socket.once(event, () => this.close(`${address} closed the connection`));
-    this.#beginStep();
+    this.#beginStep(GREETING_MS_MAX);
   }
 
   /** How long the handshake has waited for its present step. */
@@ -102,12 +115,22 @@ export class Connection implements FrameSink {
     return Math.floor(performance.now() - this.#stepAt);
   }
 
-  #beginStep(): void {
+  /** The node has responded in the handshake, and not long ago. */
+  get isAdvancing(): boolean {
+    return this.#stage === 'begun' && this.stepMs < GREETING_MS_MAX;
+  }
+
+  /** The node has accepted the connection, and has let the handshake wait for most of its time. */
+  get isKeptWaiting(): boolean {
+    return this.#stage !== 'dialled' && this.stepMs > GREETING_MS_MAX / 2;
+  }
+
+  #beginStep(msMax: number): void {
     if (this.#isLost) return;
     this.#stepAt = performance.now();
     clearTimeout(this.#greetingTimer);
     const giveUp = (): void => this.close(`${this.address} did not answer the hello in time`);
-    this.#greetingTimer = steadyTimeout(giveUp, GREETING_MS_MAX).unref();
+    this.#greetingTimer = steadyTimeout(giveUp, msMax).unref();
   }
 
   get isLost(): boolean {
@@ -148,6 +171,7 @@ export class Connection implements FrameSink {
       this.close(`${this.address} refused the hello: ${sentence}`, code);
       return true;
     }
+    this.#stage = 'begun';
     this.roundTripsMs.push(this.stepMs);
     this.#introduce(response);
     return true;
@@ -157,7 +181,7 @@ export class Connection implements FrameSink {
     const { value, done } = this.#introduction.next(...response);
     if (!done) {
       this.#asked = value.readUInt8(OPCODE_AT);
-      this.#beginStep();
+      this.#beginStep(this.#stage === 'begun' && !FOR_TARGET.includes(this.#asked) ? BEGUN_MS_MAX : GREETING_MS_MAX);
       this.#socket.write(value);
     } else if (value !== undefined) {
       clearTimeout(this.#greetingTimer);

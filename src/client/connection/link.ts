@@ -14,7 +14,7 @@ import { Opcode, type ResponseFrame, Status } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
 import { type Call, rawDraft } from '../calls/call.js';
-import { reconnectDelayMs } from '../calls/retry.js';
+import { crowdedDelayMs, reconnectDelayMs } from '../calls/retry.js';
 import { Addresses } from './addresses.js';
 import { Connection, type ConnectionEvents } from './connection.js';
 import type { Welcome } from './credentials.js';
@@ -71,6 +71,8 @@ export class NodeLink {
   readonly #spare: Spare;
   #retryTimer: NodeJS.Timeout | undefined;
   #attempts = 0;
+  /** Attempts in a row that met a node without time or room for them. */
+  #crowdedAttempts = 0;
   isUp = false;
   /** Reads should go to other copies. */
   isDoubtful = false;
@@ -212,8 +214,9 @@ export class NodeLink {
     this.#addresses.rewind();
     this.forwarding.hurry();
     // An attempt that began while the node was away may wait for an address that nobody had then.
+    const isPromising = this.forwarding.isThroughSeeds ? this.#isFresh : this.#connection?.isAdvancing;
     if (this.#connection === undefined) this.#connect();
-    else if (!(this.#isFresh && this.forwarding.isThroughSeeds)) this.#connection.close('the node is back');
+    else if (!isPromising) this.#connection.close('the node is back');
     // Behind the microtask in which the connection tells #lost, which takes the attempt for a failed one.
     queueMicrotask(() => this.#addresses.rewind());
   }
@@ -391,12 +394,18 @@ export class NodeLink {
     this.foreignAt = undefined;
     try {
       const events = this.#eventsOf(() => connection);
-      const connection: Connection = new Connection(address, this.options, events);
+      const connection: Connection = new Connection(address, this.options, events, this.#patience);
       this.#connection = connection;
     } catch (error) {
       // The member's address is invalid. The loss is reported later, like every other one.
       queueMicrotask(() => this.#lost(new HengeError('UNREACHABLE', String(error), { cause: error }), address));
     }
+  }
+
+  /** Grows when every way to the node was crowded. One address counts as two, since it may be a load balancer's. */
+  get #patience(): number {
+    const ways = this.forwarding.isThroughSeeds ? this.options.seeds.length : this.#addresses.count;
+    return Math.floor(this.#crowdedAttempts / Math.max(2, ways));
   }
 
   *#identify(welcome: Welcome, address: string): Generator<Buffer, string | undefined, ResponseFrame> {
@@ -486,6 +495,8 @@ export class NodeLink {
     const error = this.#explained(reason, address);
     if (this.isUp || this.#connection?.isRefused) this.#heard();
     this.#misses++;
+    const isCrowded = !this.isUp && (error.code === 'BUSY' || this.#connection?.isKeptWaiting);
+    this.#crowdedAttempts = isCrowded ? this.#crowdedAttempts + 1 : 0;
     if (this.#misses > 0) this.options.forwarders.missed(address);
     if (!this.isUp && !this.forwarding.isThroughSeeds) this.#addresses.failed(address);
     this.#drain.cancel();
@@ -515,9 +526,13 @@ export class NodeLink {
     const { isThroughSeeds } = this.forwarding;
     const hasOther = isThroughSeeds ? attempts < this.options.seeds.length : this.#attempts % this.#addresses.count > 0;
     const delayMs = hasOther && !isRefused ? 0 : reconnectDelayMs(attempts, this.options.random, isRefused);
+    const crowdedMs = error.code === 'BUSY' && !hasOther ? crowdedDelayMs(this.#patience, this.options.random) : 0;
     this.#attempts++;
     // Unref: a node that is away must not keep the process alive. While calls are pending, the sweep's timer does.
-    this.#retryTimer = setTimeout(() => this.#connect(), Math.max(delayMs, this.forwarding.restMs())).unref();
+    this.#retryTimer = setTimeout(
+      () => this.#connect(),
+      Math.max(delayMs, crowdedMs, this.forwarding.restMs()),
+    ).unref();
   }
 
   /** Adds a hint to the error if a member was never reached at the address that it advertises. */

@@ -8,7 +8,7 @@
  * A link has one spare at most, and few in a row, so that clients do not flood a slow node with handshakes.
  */
 
-import { Opcode } from '../../protocol/index.js';
+import { backoffMs, Opcode } from '../../protocol/index.js';
 import type { HengeError } from '../base/errors.js';
 import type { Call } from '../calls/call.js';
 import type { Connection, ConnectionEvents } from './connection.js';
@@ -17,6 +17,10 @@ import type { Welcome } from './credentials.js';
 /** Spares that may follow each other without a pause, and the mean pause between further ones. */
 const BURST_MAX = 4;
 const PAUSE_MS = 3_000;
+/** A node that keeps stalling is short of time, and spares take more of it. So their pause grows after the burst. */
+const NEEDLESS_BACKOFF = { firstMs: PAUSE_MS, msMax: 30_000 };
+/** A link that has wanted no spare for this long has its whole burst again. */
+const CALM_MS = BURST_MAX * PAUSE_MS;
 /** Pause after the node refused this client. Nodes lock a user out after ten wrong passwords a minute. */
 const REFUSED_PAUSE_MS = 15_000;
 /** A node that wakes up responds on both connections, in any order. The old one gets this much time to follow. */
@@ -33,6 +37,10 @@ export class Spare {
   #greetedAt = 0;
   /** Earliest time of the next dial. */
   #nextAt = Number.NEGATIVE_INFINITY;
+  /** Spares that were dialled since one was taken or the link was calm, and when the last one was. */
+  #needless = 0;
+  #dialledAt = Number.NEGATIVE_INFINITY;
+  #wantedAt = Number.NEGATIVE_INFINITY;
 
   constructor(
     private readonly open: (events: Omit<ConnectionEvents, 'identify'>) => Connection,
@@ -47,7 +55,12 @@ export class Spare {
   /** Connects, unless there is a spare or there were too many of late. A `nodeName` excludes other nodes. */
   dial(nodeName: string | undefined): void {
     const nowMs = this.clock();
-    if (this.#connection !== undefined || nowMs < this.#nextAt) return;
+    if (nowMs - this.#wantedAt >= CALM_MS) this.#needless = 0;
+    this.#wantedAt = nowMs;
+    const pauseMs = this.#needless > BURST_MAX ? backoffMs(this.#needless - BURST_MAX, NEEDLESS_BACKOFF) : 0;
+    if (this.#connection !== undefined || nowMs < Math.max(this.#nextAt, this.#dialledAt + pauseMs)) return;
+    this.#needless++;
+    this.#dialledAt = nowMs;
     this.#nextAt = Math.max(this.#nextAt, nowMs - (BURST_MAX - 1) * PAUSE_MS) + PAUSE_MS;
     const connection = this.open({
       greeted: (welcome) => {
@@ -72,6 +85,7 @@ export class Spare {
       return undefined;
     }
     this.#forget();
+    this.#needless = 0;
     return { connection, welcome };
   }
 

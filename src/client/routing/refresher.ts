@@ -1,13 +1,14 @@
 /** Fetches the topology when the known one will not do: once for all callers, and again after a failure. */
 
-import { Opcode, type ResponseFrame } from '../../protocol/index.js';
+import { backoffMs, Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { clearInterval, setInterval, setTimeout } from '../base/timers.js';
 import { rawDraft } from '../calls/call.js';
 import type { NodeLink } from '../connection/link.js';
 import { parseTopology, type Topology } from './routes.js';
 
-const DEADLINE_MS = 1_000;
+/** Doubles while a node misses it. The next request queues behind the late response, and would miss it too. */
+const DEADLINE = { firstMs: 1_000, msMax: 8_000 };
 /** The deadline for a distant node: a new TCP connection needs several round trips for two slot tables. */
 const ROUND_TRIPS = 6;
 const PAUSE_MS = 100;
@@ -22,14 +23,16 @@ interface Owner {
   isSlow(link: NodeLink): boolean;
 }
 
-async function askTopology(link: NodeLink): Promise<Topology> {
-  const deadlineMs = Math.max(DEADLINE_MS, Math.ceil(ROUND_TRIPS * link.roundTrip.lastingMs));
+async function askTopology(link: NodeLink, missed = 0): Promise<Topology> {
+  const deadlineMs = Math.max(backoffMs(missed, DEADLINE), Math.ceil(ROUND_TRIPS * link.roundTrip.lastingMs));
   const response = (await link.pipeline.append(rawDraft(Opcode.TOPOLOGY, deadlineMs))) as ResponseFrame;
   return parseTopology(response.value.toString());
 }
 
 export class Refresher {
   readonly #fetching = new Map<NodeLink, Promise<void>>();
+  /** Deadlines that each node has missed in a row. */
+  readonly #missed = new WeakMap<NodeLink, number>();
   #isDue = false;
 
   constructor(
@@ -86,11 +89,14 @@ export class Refresher {
   }
 
   async #fetchFrom(link: NodeLink): Promise<void> {
+    const missed = this.#missed.get(link) ?? 0;
+    this.#missed.delete(link);
     try {
-      this.adopt(await askTopology(link));
+      this.adopt(await askTopology(link, missed));
     } catch (cause) {
       const error = cause instanceof HengeError ? cause : new HengeError('PROTOCOL', String(cause), { cause });
       this.owner.lastError = error;
+      if (error.code === 'DEADLINE') this.#missed.set(link, missed + 1);
       // No redirect may ever come: the calls of this client may all be for a node that has left.
       if (this.owner.routes === undefined || error.retryable) this.refreshSoon();
     }
