@@ -18,7 +18,7 @@ import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { rootCertificates } from 'node:tls';
 import { z } from 'zod';
 import { isForServersOnly } from '../../../client/connection/own-certificate.js';
-import { reasonOf } from '../../../protocol/index.js';
+import { backoffMs, reasonOf } from '../../../protocol/index.js';
 import { contentOf, readBody } from '../../../system/body.js';
 import { monotonicMs } from '../../../system/clock.js';
 import type { EtcdUser } from '../../config/registry-location.js';
@@ -47,6 +47,8 @@ const OLD_TOKEN = /invalid auth token|auth store is old|user name is empty/;
 const NO_USERS = /authentication is not enabled/;
 /** The shortest pause between two sign-ins on suspicion. Each costs an etcd that may be overloaded a bcrypt hash. */
 const RENEWAL_PAUSE_MS = 5_000;
+/** The time for a sign-in doubles while a member misses it: etcd finishes the hash of one that was given up. */
+const SIGN_IN_TIME = { firstMs: TRY_MS_MAX, msMax: 8_000 };
 
 /** Permission denied, resource exhausted (the NOSPACE alarm), data loss (the CORRUPT alarm). */
 const UNWRITABLE_CODES: readonly number[] = [7, 8, 15];
@@ -147,6 +149,8 @@ export class EtcdGateway {
   #token: string | undefined;
   /** Concurrent calls share one sign-in, because each costs etcd a bcrypt hash. */
   #signingIn: Promise<string> | undefined;
+  /** Sign-ins in a row that each member has received, and not responded to in time. */
+  readonly #lateSignIns = new Map<string, number>();
   #renewAtMs = 0;
 
   constructor(private readonly options: GatewayOptions) {
@@ -243,8 +247,7 @@ export class EtcdGateway {
   }
 
   #signIn(member: string, user: EtcdUser): Promise<string> {
-    const schema = z.object({ token: z.string() });
-    this.#signingIn ??= this.#callAt(member, { path: '/v3/auth/authenticate', body: user, schema, isRepeatable: true })
+    this.#signingIn ??= this.#authenticate(member, user)
       .catch((error: Error) => (NO_USERS.test(error.message) ? { token: '' } : Promise.reject(error)))
       .then(({ token }) => {
         this.#token = token;
@@ -254,6 +257,25 @@ export class EtcdGateway {
         this.#signingIn = undefined;
       });
     return this.#signingIn;
+  }
+
+  async #authenticate(member: string, user: EtcdUser): Promise<{ token: string }> {
+    const call = { path: '/v3/auth/authenticate', body: user, schema: z.object({ token: z.string() }) };
+    const late = this.#lateSignIns.get(member) ?? 0;
+    const beganMs = monotonicMs();
+    try {
+      const result = await this.#callAt(member, {
+        ...call,
+        isRepeatable: true,
+        tryMsMax: backoffMs(late, SIGN_IN_TIME),
+      });
+      this.#lateSignIns.clear();
+      return result;
+    } catch (error) {
+      const isLate = error instanceof EtcdError && !error.isUnsent && monotonicMs() - beganMs > TRY_MS_MAX / 2;
+      this.#lateSignIns.set(member, isLate ? late + 1 : 0);
+      throw error;
+    }
   }
 
   async #callAt<T>(member: string, options: CallOptions<T>, token?: string): Promise<T> {

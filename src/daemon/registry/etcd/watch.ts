@@ -63,14 +63,15 @@ export class EtcdWatch {
   async #run(): Promise<void> {
     let failures = 0;
     while (!this.#closing.signal.aborted) {
-      const beganMs = monotonicMs();
+      let listedMs = Number.POSITIVE_INFINITY;
       try {
         await this.#readAll();
+        listedMs = monotonicMs();
         await this.#follow(revisionAfter(this.#revision));
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
       }
-      const wasFollowed = monotonicMs() - beganMs > FOLLOWED_MS_MIN;
+      const wasFollowed = monotonicMs() - listedMs > FOLLOWED_MS_MIN;
       failures = wasFollowed ? 0 : failures + 1;
       const pauseMs = backoffMs(failures, { firstMs: PAUSE_MS_MIN, msMax: PAUSE_MS_MAX });
       await this.#pause(withJitter(pauseMs, Math.random));

@@ -8,7 +8,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffMs, withJitter } from '../../../protocol/index.js';
 import { monotonicMs } from '../../../system/clock.js';
-import { type ApiObject, type KubernetesApi, KubernetesError, type Resource } from './api.js';
+import { type ApiList, type ApiObject, type KubernetesApi, KubernetesError, type Resource } from './api.js';
 
 /** Two such streams make a third of a request a second. */
 const STREAM_SECONDS = 6;
@@ -32,23 +32,25 @@ export async function follow(api: KubernetesApi, resource: Resource, follower: F
   const { signal } = follower;
   let failures = 0;
   while (!signal.aborted) {
-    const beganMs = monotonicMs();
+    let listedMs = Number.POSITIVE_INFINITY;
     try {
-      await listAndStream(api, resource, follower);
+      const list = await api.list(resource);
+      listedMs = monotonicMs();
+      await streamAfter(list, api, resource, follower);
     } catch (error) {
       if (!(error instanceof KubernetesError)) throw error;
       if (!signal.aborted) follower.failed(error);
     }
-    failures = monotonicMs() - beganMs > PAUSE_MS_MAX ? 0 : failures + 1;
+    failures = monotonicMs() - listedMs > PAUSE_MS_MAX ? 0 : failures + 1;
     const pauseMs = backoffMs(failures, { firstMs: PAUSE_MS_MIN, msMax: PAUSE_MS_MAX });
     // An abort ends the pause, and then the loop.
     await sleep(withJitter(pauseMs, Math.random), undefined, { ref: false, signal }).catch(() => {});
   }
 }
 
-async function listAndStream(api: KubernetesApi, resource: Resource, follower: Follower): Promise<void> {
+async function streamAfter(list: ApiList, api: KubernetesApi, resource: Resource, follower: Follower): Promise<void> {
   const { signal } = follower;
-  const { metadata, items } = await api.list(resource);
+  const { metadata, items } = list;
   let version = metadata.resourceVersion;
   follower.listed(items);
   for (let streams = 0; streams < STREAMS_MAX && !signal.aborted; streams++) {
