@@ -25,6 +25,7 @@ import { HotKeys } from '../hot-keys/hot-keys.js';
 import { SILENCE_MS_MAX, type Watcher, warnOfBlocked } from '../routing/watches.js';
 import { Admission, type Admitted } from './admission.js';
 import { decompressed, type Item, itemOf } from './item.js';
+import { LargeReads } from './large-reads.js';
 import type { NearSettings } from './options.js';
 
 /** Hits and misses of a near cache since its client was made. */
@@ -34,6 +35,9 @@ export interface NearCounts {
   /** Reads that went to a node. */
   readonly misses: number;
 }
+
+/** Reads the key from a node. The call has used up `waitedMs` of its deadline. */
+type Ask = (waitedMs?: number) => Promise<Kept | Lease>;
 
 interface WatchedItem extends Item {
   readonly expiresAt: number;
@@ -68,6 +72,7 @@ export class Near implements Watcher {
    * response is kept: the newest read of a busy key would be replaced before any response comes.
    */
   readonly #readings = new Map<string, Moment>();
+  readonly #large = new LargeReads();
   #isWhole = false;
   #hasWarned = false;
   /** Undefined if events cannot be late, as in a fake client. */
@@ -99,16 +104,34 @@ export class Near implements Watcher {
   /** The value, decoded for this caller alone. If it is not here, `ask` reads it from a node; else `hit` is told. */
   get(
     key: Key,
-    ask: () => Promise<Kept | Lease>,
+    ask: Ask,
     open?: (kept: Kept, isKept: boolean) => unknown,
     hit?: () => void,
+    mayWait = false,
   ): Promise<unknown> {
     const item = this.#counted(this.#find(key));
     if (item !== undefined) return this.#valueOf(item, open, hit);
-    return this.read(key, ask).then((response) => {
+    const isLarge = mayWait && typeof key === 'string' && this.#large.has(key);
+    return (isLarge ? this.#readLarge(key, ask, hit) : this.read(key, ask)).then((response) => {
       if (!('bytes' in response)) return undefined;
       return open && hasWrapper(response.encoding) ? open(response, false) : this.#decode(response);
     });
+  }
+
+  /** A refill serves the reads that its value would have served, had it come at once. */
+  async #readLarge(key: string, ask: Ask, hit?: () => void): Promise<Kept | Lease> {
+    const [nowMs, isWatched] = [this.clock(), this.watches(key)];
+    if (this.isBeingWritten?.(key) || (isWatched && (!this.#isWhole || this.#isOutOfTouch(nowMs))))
+      return this.read(key, ask);
+    const joined = this.#large.join(key, isWatched ? this.settings.ttlMs : (this.settings.hotTtlMs ?? 0), nowMs);
+    if (joined === undefined) {
+      const response = this.read(key, ask);
+      this.#large.begin(key, { askedAt: nowMs, response });
+      return response;
+    }
+    const kept = await joined;
+    if (kept !== undefined) hit?.();
+    return kept ?? ask(this.clock() - nowMs);
   }
 
   async #valueOf(item: Item, open?: (kept: Kept, isKept: boolean) => unknown, hit?: () => void): Promise<unknown> {
@@ -197,6 +220,7 @@ export class Near implements Watcher {
     this.#readings.set(key, askedAt);
     try {
       const response = await ask();
+      this.#large.noteSize(key, 'bytes' in response ? response.bytes.length : 0);
       if (this.#readings.get(key) !== askedAt) return response;
       if (admitted !== 'hot') return 'bytes' in response ? this.#keep(key, response, admitted === 'trial') : response;
       this.#keepHot(key, response, askedAt);
@@ -208,16 +232,18 @@ export class Near implements Watcher {
 
   /** Forgets a key, because it is being written, or was. */
   forget(key: Key): void {
-    if (this.#items.size + this.#readings.size + (this.#hot?.size ?? 0) === 0) return;
+    if (this.#items.size + this.#readings.size + this.#large.size + (this.#hot?.size ?? 0) === 0) return;
     const text = typeof key === 'string' && !LONE_SURROGATE.test(key) ? key : textOf(key);
     this.#items.delete(text);
     this.#readings.delete(text);
+    this.#large.forget(text);
     this.#hot?.forget(text);
   }
 
   clear(): void {
     this.#items.clear();
     this.#readings.clear();
+    this.#large.clear();
     this.#hot?.clear();
   }
 

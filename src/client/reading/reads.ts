@@ -96,7 +96,11 @@ export class Reads {
       return options?.signal === undefined ? result : abortable(result, options.signal);
     };
     const hit = options?.uncounted ? undefined : () => this.parts.counts.nearHit(fullKey, note);
-    return near.get(fullKey, () => this.#ask(key, 0, options), open, hit) as Promise<T | undefined>;
+    // Only then does an earlier read end before this one must.
+    const mayWait = options?.deadlineMs === undefined && options?.signal === undefined;
+    return near.get(fullKey, (waitedMs) => this.#ask(key, 0, options, waitedMs), open, hit, mayWait) as Promise<
+      T | undefined
+    >;
   }
 
   /** The value of a wrapped item of the near cache. */
@@ -151,10 +155,9 @@ export class Reads {
   }
 
   /** A read whose response the near cache may keep. */
-  #ask(key: Key, flags: number, options: ReadOptions | undefined): Promise<Kept | Lease> {
-    return this.requests.send(
-      this.requests.read(key, flags | RequestFlag.WANT_META, ResultKind.KEPT, options),
-      options,
-    );
+  #ask(key: Key, flags: number, options: ReadOptions | undefined, waitedMs = 0): Promise<Kept | Lease> {
+    const draft = this.requests.read(key, flags | RequestFlag.WANT_META, ResultKind.KEPT, options);
+    draft.deadlineMs = Math.max(1, Math.ceil(draft.deadlineMs - waitedMs));
+    return this.requests.send(draft, options);
   }
 }

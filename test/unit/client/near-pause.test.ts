@@ -86,3 +86,21 @@ it('asks again at once if a confirmation is read after the next one was due', as
   watches.close();
   expect(append).toHaveBeenCalledTimes(2);
 });
+
+it('the readers of a large value share its refill, but none from before their own write', async () => {
+  const [first, second] = [Buffer.alloc(500_000, 1), Buffer.alloc(500_000, 2)];
+  await client.set('large', first);
+  await client.get('large');
+  await client.set('large', first);
+  let reads = 0;
+  server.intercept = ({ opcode }) => {
+    if (opcode === Opcode.GET) reads++;
+    return opcode === Opcode.WATCH ? CONFIRMED : opcode === Opcode.GET ? { delayMs: 150 } : 'serve';
+  };
+  const readSoon = (at: number) => pass(5 * at).then(async () => (await client.get<Buffer>('large'))?.[0]);
+  const before = Promise.all(Array.from({ length: 10 }, (_, at) => readSoon(at)));
+  await pass(80);
+  await client.set('large', second);
+  expect(await Promise.all([readSoon(0), readSoon(2)])).toEqual([2, 2]);
+  expect([(await before).length, reads]).toEqual([10, 2]);
+});
