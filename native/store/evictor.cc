@@ -116,8 +116,11 @@ std::optional<float> Evictor::scoreOf(uint32_t offset, uint64_t nowMs) {
     return eligibility_.hasExcessTombstones() ? std::nullopt : std::optional(PINNED);
   if (isPinned(record)) return PINNED;
   if (eligibility_.goesFirst(record)) return 0;
+  // Four lean victims in a row may be chance. Where no quota is at stake, only young items set the limit.
+  const bool hasQuotas = eligibility_.isNarrow() || eligibility_.hasExcessItems();
+  const uint32_t putBackMax = hasQuotas ? STAND_IN_PUT_BACK_MAX : PUT_BACK_MAX - STAND_IN_PUT_BACK_MAX;
   // Only in a victim: a sample may be any bytes, whose key cannot be read.
-  if (phase_ != Phase::IDLE && putBack_ < STAND_IN_PUT_BACK_MAX && standIn_.keeps(record)) return PINNED;
+  if (phase_ != Phase::IDLE && putBack_ < putBackMax && standIn_.keeps(record)) return PINNED;
   uint32_t bytes = record.size();
   if (record.isBig()) bytes = record.keyBytes() + record.valueBytes();
   return view_.learner->score(record.head()->heat, bytes);
