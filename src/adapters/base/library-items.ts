@@ -172,7 +172,7 @@ export class LibraryItems {
     return this.#connection.run(async (client) => {
       const single = async (one: T): Promise<R> => call(client, one);
       // The app's client may be of an older release.
-      const send = client.inBulk?.(single) ?? single;
+      const send = client.inBulk?.(single, list.length) ?? single;
       const results: R[] = [];
       for (let at = 0; at < list.length; at += BATCH) {
         results.push(...(await Promise.all(list.slice(at, at + BATCH).map(send))));

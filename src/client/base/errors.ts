@@ -55,7 +55,7 @@ const IS_RETRYABLE = {
  * - `CLOSED`: the client was closed.
  * - `UNREACHABLE`: no node could be reached in time, or not the one that the call needs.
  * - `CONNECTION_LOST`: the connection broke before the response came: the client's, or that of a node which forwards.
- * - `QUEUE_FULL`: this client has too many requests in flight or too many unsent bytes.
+ * - `QUEUE_FULL`: the node is overloaded, or this client has too many requests or bytes for it. Nothing was sent.
  * - `BUSY`: the node is overloaded, and retries were used up.
  * - `MOVED`: the key's leader was still unknown at the deadline.
  * - `OUT_OF_MEMORY`: the node found no memory for the write, or lost chunks of a large value before all were written.

@@ -20,6 +20,7 @@ import {
 } from '../../protocol/index.js';
 import type { Key } from '../base/key.js';
 import { type Destination, requestError } from './request-error.js';
+import type { ValueSizes } from './value-sizes.js';
 
 /** The result that the caller gets from a response (response.ts). */
 export const ResultKind = {
@@ -104,32 +105,37 @@ export interface FollowUp {
   run(call: Call, bytes: Buffer, at: number): Promise<unknown>;
 }
 
-/** A call with many requests, which are sent as the link has room for them (routing/bulk-queue.ts). */
+/** A call with many requests, which are sent as the link has room for them (connection/window/window.ts). */
 export class Bulk {
   /** When the deadlines of its requests last began anew. */
   progressAt = Number.NEGATIVE_INFINITY;
-  /** Requests that got a response, and their bytes in both directions. */
-  responses = 0;
+  /** Of its requests and their responses so far. */
   bytes = 0;
-  /** The queue's state for each node. */
-  flows: readonly object[] = [];
-  /** The last request that had to wait for the window. */
-  paced: CallObserver | undefined = undefined;
+  /** Number of its requests that wait for a window. */
+  waiting = 0;
+  /** An overloaded connection has refused it, so none of its requests is of use. */
+  isShed = false;
+  sizes: ValueSizes | undefined = undefined;
 
-  constructor(readonly renewsDeadlines: boolean) {}
+  /** `size`: the number of its items. */
+  constructor(
+    readonly renewsDeadlines: boolean,
+    readonly size = Number.POSITIVE_INFINITY,
+  ) {}
 }
 
-export interface CallObserver {
-  /** The call, or the one that has taken it over. */
-  call: Call;
-  /** `responseBytes` is 0 if the call has failed. */
-  ended(responseBytes: number): void;
-  /** The request waits for its bulk call's window, or has done so. */
+/** A request's standing with the window of its pipeline. */
+export interface Pacing {
+  readonly bulk: Bulk | undefined;
+  readonly deadlineMs: number;
+  readonly isWaiting: boolean;
+  /** It waits for the window, or has done so. */
   readonly wasPaced: boolean;
-  /** Sends the request now, if it waits for the window. */
-  expedite(): void;
-  /** Whether the draft's deadline would follow the same progress. */
-  isPacedLike(draft: Draft): boolean;
+}
+
+/** For a call that no pipeline has yet. */
+export function pacingOf(request: Pick<Pacing, 'bulk' | 'deadlineMs'> | undefined): Pacing | undefined {
+  return request?.bulk && { bulk: request.bulk, deadlineMs: request.deadlineMs, isWaiting: false, wasPaced: false };
 }
 
 /** A write's place in the queue of its key (order/started-writes.ts). */
@@ -256,6 +262,7 @@ interface Carrier {
   readonly destination: Destination | undefined;
   readonly keepsOrder: boolean;
   hasRoomBehind(writes: number): boolean;
+  readonly window: { expedite(call: Call): void };
   isUnsent(call: Call): boolean;
   isOverdue(deadlineAt: number): boolean;
   report(key: Key, purpose: number, reads: number): void;
@@ -300,7 +307,9 @@ export class Call {
   pipeline: Carrier | undefined = undefined;
   /** Emptied when the call is settled. */
   sharers: Sharer[] | undefined = undefined;
-  observer: CallObserver | undefined = undefined;
+  pacing: Pacing | undefined = undefined;
+  /** When it entered its pipeline's batch, on the steady clock. */
+  batchedAt = 0;
   responseEncoding = 0;
   /** Callers beyond those that the frame stands for, until a pipeline reports them. */
   private unreported = 0;
@@ -344,9 +353,8 @@ export class Call {
    * Runs no code of the caller at once: promises continue later. After the first of succeed and fail, the other has no
    * effect.
    */
-  succeed(value: unknown, responseBytes: number): void {
+  succeed(value: unknown): void {
     this.isSettled = true;
-    this.observer?.ended(responseBytes);
     // The tracker may give the call another caller.
     const result = this.tracker === undefined ? value : this.tracker.succeeded(value);
     this.resolve(result);
@@ -361,7 +369,6 @@ export class Call {
   /** Ends the call without a result. Another request serves its caller. */
   giveUpCaller(): { readonly resolve: Resolve; readonly reject: Reject } {
     this.isSettled = true;
-    this.observer?.ended(0);
     return { resolve: this.resolve, reject: this.reject };
   }
 
@@ -382,7 +389,6 @@ export class Call {
     if (this.isSettled) return;
     const error = this.isPart ? reason : this.explain(reason);
     this.isSettled = true;
-    this.observer?.ended(0);
     this.tracker?.failed(error);
     this.reject(error);
     if (this.sharers !== undefined) for (const sharer of this.sharers.splice(0)) sharer.reject(error);
@@ -504,9 +510,16 @@ export class Call {
   /** Makes a part of this read for one copy, with the given level and a frame of its own. */
   partFor(level: number, onResponse: (response: ResponseFrame) => void, failed: Reject, isCounted = false): Call {
     this.marks |= Mark.HAS_PARTS;
-    const resolve = onResponse as Resolve;
+    // Progress may renew the deadline of a bulk call's part.
+    const ending =
+      <T>(end: (outcome: T) => void) =>
+      (outcome: T): void => {
+        this.deadlineAt = Math.max(this.deadlineAt, part.deadlineAt);
+        end(outcome);
+      };
     const request = { resultKind: ResultKind.PART, opcode: this.opcode, decoder: undefined, marks: 0 };
-    const part = new Call(request, this.deadlineAt, this.buffer, resolve, failed);
+    const part: Call = new Call(request, this.deadlineAt, this.buffer, ending(onResponse) as Resolve, ending(failed));
+    part.pacing = pacingOf(this.pacing);
     part.start = this.start;
     part.bytes = this.bytes;
     part.detach();
@@ -523,8 +536,7 @@ export class Call {
     const heir = new Call(this, this.deadlineAt, this.buffer, this.resolve, this.reject);
     heir.attempts = this.attempts;
     heir.sharers = this.sharers;
-    heir.observer = this.observer;
-    if (this.observer !== undefined) this.observer.call = heir;
+    heir.pacing = pacingOf(this.pacing);
     heir.start = this.start;
     heir.bytes = this.bytes;
     heir.detach();

@@ -211,7 +211,7 @@ export function respondWith(call: Call, response: Parameters<typeof responseFram
 export function complete(call: Call, bytes: Buffer, at: number, end: number): void {
   call.responseEncoding = bytes[at + ENCODING_AT] as number;
   try {
-    call.succeed(readResult(call, bytes, at, end, call.deadlineAt), end - at);
+    call.succeed(readResult(call, bytes, at, end, call.deadlineAt));
   } catch (error) {
     call.fail(asError(error));
   }
@@ -436,6 +436,9 @@ export function deadlineError(call: Call, isUnsent: boolean, cause?: HengeError)
 
 export const fullError = (what: string): HengeError =>
   new HengeError('QUEUE_FULL', `too many ${what} to one node: wait for answers before sending more`);
+
+export const shedError = (): HengeError =>
+  new HengeError('QUEUE_FULL', 'the node or its link is overloaded; the request was not sent');
 
 export const lostError = (call: Call, error: HengeError): HengeError =>
   new HengeError('CONNECTION_LOST', error.message, { maybeApplied: call.isWrite, cause: error.cause });

@@ -8,12 +8,12 @@
  * together when the newest one is sent.
  *
  * The request has the latest deadline of its callers. Callers with an earlier one leave when it passes. A
- * request that waits for the window of a bulk call is shared only with callers that would wait in the same way.
+ * request that waits for the window is shared only with callers that would wait in the same way.
  */
 
 import { isWrite, Opcode, Purpose, REQUEST_HEADER_BYTES, RequestFlag } from '../../protocol/index.js';
 import type { Deadlines } from '../base/deadlines.js';
-import type { Call, Draft, FrameBuffer, Reject, Resolve, Sharer } from './call.js';
+import type { Call, Draft, FrameBuffer, Pacing, Reject, Resolve, Sharer } from './call.js';
 
 /** As many reads as getMany has in flight. After so many distinct ones the table begins anew. */
 const ENTRIES_MAX = 4_096;
@@ -65,10 +65,10 @@ export class SharedReads {
       if (this.#hashes[entry] !== hash) continue;
       const call = this.#calls[entry] as Call;
       if (!call.isUnsent || call.resultKind !== draft.resultKind || !call.equalsRead(buffer, buffer.end)) continue;
-      const isPaced = call.observer?.wasPaced === true;
-      if ((isPaced && !call.observer?.isPacedLike(draft)) || (call.sharers?.length ?? 0) >= SHARERS_MAX) continue;
+      const paced = call.pacing?.wasPaced ? call.pacing : undefined;
+      if ((paced !== undefined && !isPacedLike(paced, draft)) || (call.sharers?.length ?? 0) >= SHARERS_MAX) continue;
       this.#last = entry;
-      if (!isPaced) return this.#share(call, draft.deadlineMs);
+      if (paced?.bulk === undefined) return this.#share(call, draft.deadlineMs);
       return new Promise((resolve, reject) => call.share({ resolve, reject, deadlineAt: undefined }));
     }
     return undefined;
@@ -131,16 +131,22 @@ export class SharedReads {
   }
 }
 
+/** Whether the draft would wait in the same way. */
+function isPacedLike(own: Pacing, { bulk, deadlineMs }: Draft): boolean {
+  const areRenewed = bulk?.renewsDeadlines === true && own.bulk?.renewsDeadlines === true;
+  return deadlineMs === own.deadlineMs && (bulk === own.bulk || areRenewed);
+}
+
 /** 2^32 divided by the golden ratio, for Fibonacci hashing. */
 const MIX = 0x9e3779b1 | 0;
 
 const bucketOf = (hash: number): number => Math.imul(hash, MIX) >>> (32 - BUCKET_BITS);
 
-/**
- * The hash of the key in the frame at the frame buffer's end. It takes four bytes a step, which a string does not
- * allow.
- */
-export function keyHashOf({ view, end: start }: FrameBuffer): number {
+/** The hash of the key in the frame at the frame buffer's end. */
+export const keyHashOf = ({ view, end }: FrameBuffer): number => keyHashAt(view, end);
+
+/** It takes four bytes a step, which a string does not allow. */
+export function keyHashAt(view: DataView, start: number): number {
   let hash = view.getUint16(start + 12, true);
   let at = start + REQUEST_HEADER_BYTES + view.getUint8(start + 14);
   const end = at + hash;

@@ -21,7 +21,7 @@ export class Vitals {
   silentSince = 0;
   /** The real time of the last read that was so large that more may wait behind it. */
   streamedAt = Number.NEGATIVE_INFINITY;
-  /** When the responses of bulk calls last filled the client's link, while this node owed some. */
+  /** When the node was last overloaded, or owed responses while those of others filled the client's link. */
   crowdedOutAt = Number.NEGATIVE_INFINITY;
   /** Requests in a row that timed out, and when the first of them did. */
   timeouts = 0;

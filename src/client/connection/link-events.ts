@@ -4,6 +4,7 @@ import type { ResponseFrame } from '../../protocol/index.js';
 import type { Deadlines } from '../base/deadlines.js';
 import type { HengeError } from '../base/errors.js';
 import type { Call } from '../calls/call.js';
+import type { SizesByPrefix } from '../calls/value-sizes.js';
 import type { Welcome } from './credentials.js';
 import type { Flusher } from './flusher.js';
 import type { Forwarders } from './forwarders.js';
@@ -38,6 +39,7 @@ export interface LinkEvents extends Omit<PipelineEvents, 'dismissed'> {
 export interface LinkOptions extends ConnectionSettings {
   readonly deadlines: Deadlines;
   readonly flusher: Flusher;
+  readonly sizes: SizesByPrefix;
   /** The steady clock, for judging nodes. */
   readonly clock: () => number;
   readonly random: () => number;

@@ -5,7 +5,7 @@
  *   append ─▶ buffer ▒▒▒▒▒▒▒▒░░░░░     frames are written one after the other; those of a tick go out in one write,
  *              sent ──┘ batch ┘        later ones gather while a write is under way or there is no connection
  *
- * flusher.ts decides when a batch is written.
+ * window/window.ts decides when a call enters the batch, and flusher.ts when a batch is written.
  * A call whose frame was not handed to the socket has provably not run.
  */
 
@@ -42,10 +42,10 @@ import { type Flushed, Flusher, HOLD_MS_MAX } from './flusher.js';
 import type { FrameSink, ValueSink } from './frame-reader.js';
 import { roomFor, writeDeadline, writeFollows, writeFrame } from './frame-writer.js';
 import { Vitals } from './health.js';
-import type { ConnectionSettings } from './options.js';
 import { PendingCalls } from './pending.js';
 import { REPORT_ID, ReadReports } from './read-reports.js';
 import { isRenewal, type UnsentRenewal } from './renewal.js';
+import { type Sender, Window, type WindowSettings } from './window/window.js';
 
 /** Writes to the node, in order. The connection calls `written` when the kernel has everything. */
 export type Transport = (parts: readonly Buffer[]) => void;
@@ -57,6 +57,8 @@ export interface PipelineEvents {
   pushed(frame: Buffer): void;
   /** The node runs no further requests from this connection, and has responded to all that it ran. */
   dismissed(): void;
+  /** Takes back a call that has waited for the window, if its slot has moved meanwhile. */
+  rerouted(call: Call): boolean;
 }
 
 /** Holds a batch of 64 requests of a kilobyte; larger frames get a frame buffer of their own. */
@@ -76,6 +78,8 @@ const GATHER_ITERATIONS_MIN = 4;
 /** Beyond this share of a limit, a key gets only a few more writes, and leaves the rest to others. */
 const NEARLY_FULL = 7 / 8;
 const KEY_WRITES_MIN = 64;
+/** A request that was refused more often waits for the cluster, so progress does not restore its whole deadline. */
+const RENEWED_ATTEMPTS_MAX = 3;
 
 function handBack(write: Call): void {
   write.detach();
@@ -83,7 +87,7 @@ function handBack(write: Call): void {
   write.tracker?.resend(undefined);
 }
 
-export class Pipeline implements FrameSink, Flushed {
+export class Pipeline implements FrameSink, Flushed, Sender {
   /** Largest value that the node accepts; before the first hello, the protocol's limit. */
   valueBytesMax: number = Limit.VALUE_BYTES_MAX;
   /** The node, as errors name it. */
@@ -95,6 +99,7 @@ export class Pipeline implements FrameSink, Flushed {
   /** Set when there will never be a connection again: every new call fails with it. */
   refusal: (() => HengeError) | undefined;
   readonly vitals: Vitals;
+  readonly window: Window;
   /** Least time to wait for an unreachable node, because another node may take its place. */
   timeoutMsMin = 0;
   /** Why there is no connection. */
@@ -115,6 +120,7 @@ export class Pipeline implements FrameSink, Flushed {
   #batchSequence = 0;
   /** The last reading of the clock. Deadlines count from it, since a reading for each call would cost too much. */
   #clockMs = 0;
+  #steadyMs = 0;
   /** Number of the latest calls that have used that reading without making it. */
   #untimed = 0;
   #isFlushScheduled = false;
@@ -130,6 +136,8 @@ export class Pipeline implements FrameSink, Flushed {
 
   #transport: Transport | undefined;
   #isWriting = false;
+  /** The node has responded with MOVED since calls began to wait for the window. */
+  #hasRedirected = false;
   /** The write under way is large, so the node may be waiting for this process. */
   #isUploading = false;
   isHeldBack = false;
@@ -137,12 +145,13 @@ export class Pipeline implements FrameSink, Flushed {
   hasBacklog = false;
 
   constructor(
-    private readonly limits: Pick<ConnectionSettings, 'inFlightMax' | 'unsentBytesMax'>,
+    private readonly limits: WindowSettings,
     private readonly deadlines: Deadlines,
     private readonly events: PipelineEvents,
     private readonly flusher = new Flusher(deadlines),
   ) {
     this.vitals = new Vitals(deadlines);
+    this.window = new Window(this, limits, deadlines);
     this.#pending = new PendingCalls(limits.inFlightMax);
   }
 
@@ -152,7 +161,10 @@ export class Pipeline implements FrameSink, Flushed {
 
   /** Number of calls whose callers are still waiting. */
   get awaited(): number {
-    return this.#pending.calls.reduce((count, call) => count + (call === undefined || call.isSettled ? 0 : 1), 0);
+    return this.#pending.calls.reduce(
+      (count, call) => count + (call === undefined || call.isSettled ? 0 : 1),
+      this.window.waiting.count,
+    );
   }
 
   awaitsReport(bytes: number): boolean {
@@ -168,7 +180,7 @@ export class Pipeline implements FrameSink, Flushed {
   hasRoomBehind(writes: number): boolean {
     const { unsentBytesMax, inFlightMax } = this.limits;
     if (this.#batchBytes >= NEARLY_FULL * unsentBytesMax) return false;
-    const { inFlight } = this;
+    const inFlight = Math.max(this.inFlight, writes);
     return inFlight < NEARLY_FULL * inFlightMax || writes < Math.min(KEY_WRITES_MIN, (inFlightMax - inFlight) / 2);
   }
 
@@ -204,11 +216,23 @@ export class Pipeline implements FrameSink, Flushed {
       reject = fail;
     });
     const call = new Call(draft, this.#clockMs + draft.deadlineMs, buffer, resolve, reject);
-    this.#commit(call, id, bytes);
+    const isFree = draft.bulk === undefined && !this.window.isEngaged;
+    if (isFree || this.#passesWindow(call, draft, bytes)) this.#commit(call, id, bytes);
     if (isRenewal(draft)) this.#renewals = (this.#renewals ?? new Map()).set(call, { result: promise });
     shared?.add(call);
     if (begun !== undefined) begun(call);
     return promise;
+  }
+
+  /** For a new call, whose frame is at the end of its buffer. */
+  #passesWindow(call: Call, draft: Draft, bytes: number): boolean {
+    call.start = call.buffer.end;
+    call.bytes = bytes;
+    call.pipeline = this;
+    if (isRenewal(draft) || this.window.admit(call, draft.bulk, draft.deadlineMs, this.#steadyMs)) return true;
+    if (this.#untimed > 0) this.#untimed--;
+    call.deadlineAt = this.readClock() + draft.deadlineMs;
+    return false;
   }
 
   /** Calls `run` right before the renewal with this result is first written; never if it goes another way. */
@@ -220,8 +244,23 @@ export class Pipeline implements FrameSink, Flushed {
   adopt(call: Call): void {
     const isFull = !this.#pending.makeRoom();
     const refusal = this.refusal?.() ?? (isFull ? this.#full('requests in flight') : undefined);
-    if (refusal === undefined) this.#admit(call);
-    else call.fail(refusal);
+    if (refusal !== undefined) {
+      call.fail(refusal);
+      return;
+    }
+    const { pacing, attempts } = call;
+    const msLeft = this.deadlines.msLeft(call.deadlineAt, this.readClock());
+    const deadlineMs = pacing?.bulk !== undefined && attempts <= RENEWED_ATTEMPTS_MAX ? pacing.deadlineMs : msLeft;
+    call.pacing = undefined;
+    call.pipeline = this;
+    if (this.window.admit(call, pacing?.bulk, deadlineMs, this.#steadyMs)) this.#admit(call);
+  }
+
+  sendWaiting(call: Call): void {
+    if (this.#hasRedirected && call.pacing?.bulk !== undefined && this.events.rerouted(call)) return;
+    this.#hasRedirected &&= this.window.waiting.count > 0;
+    this.#pending.makeRoom();
+    this.#admit(call);
   }
 
   #admit(call: Call): void {
@@ -251,6 +290,7 @@ export class Pipeline implements FrameSink, Flushed {
     }
     this.#untimed = 0;
     this.#clockMs = nowMs;
+    this.#steadyMs = this.deadlines.steady.at(nowMs);
     return nowMs;
   }
 
@@ -261,6 +301,8 @@ export class Pipeline implements FrameSink, Flushed {
     call.start = buffer.end;
     call.bytes = bytes;
     if ((call.marks & Mark.NEEDS_ORDER) !== 0 && !this.#follow(call)) return;
+    if (call.pacing !== undefined) this.window.charge(call);
+    call.batchedAt = this.#steadyMs;
     call.sequence = this.#sequence;
     this.#sequence = (this.#sequence + 1) | 0;
     buffer.end += call.bytes;
@@ -356,13 +398,13 @@ export class Pipeline implements FrameSink, Flushed {
 
   /** A node must not run a request whose caller has long given up. */
   #updateDeadlines(nowMs: number): void {
-    for (const { buffer, start, deadlineAt } of this.waiting(false))
+    for (const { buffer, start, deadlineAt } of this.#open(false))
       writeDeadline(buffer.view, start, Math.max(1, this.deadlines.msLeft(deadlineAt, nowMs)));
   }
 
   /** Judges the batch right before it is written, since its calls may be older than the hello. True: some failed. */
   #refuseUnsupported(): boolean {
-    const refused = this.waiting(false).filter(({ feature }) => feature !== 0 && (feature & this.features) === 0);
+    const refused = this.#open(false).filter(({ feature }) => feature !== 0 && (feature & this.features) === 0);
     for (const call of refused) call.fail(unsupportedError(call));
     return refused.length > 0;
   }
@@ -371,7 +413,7 @@ export class Pipeline implements FrameSink, Flushed {
   flushRenewals(nowMs: number): void {
     const renewals = this.#renewals;
     if (renewals === undefined || !this.#isWritable) return;
-    const calls = this.waiting(false).every((call) => renewals.has(call)) ? [] : this.withdraw();
+    const calls = this.#open(false).every((call) => renewals.has(call)) ? [] : this.#withdrawBatch();
     for (const call of calls) if (renewals.has(call)) this.#admit(call);
     this.flush(nowMs, renewals);
     for (const call of calls) if (!renewals.has(call)) this.#admit(call);
@@ -401,7 +443,7 @@ export class Pipeline implements FrameSink, Flushed {
     this.vitals.timeouts = 0;
     this.keepsOrder = (this.features & Feature.ORDER) !== 0;
     // The new connection knows nothing of the requests that they follow.
-    if (this.waiting(false).some((call) => call.is(Mark.NEEDS_ORDER))) this.#rewrite();
+    if (this.#open(false).some((call) => call.is(Mark.NEEDS_ORDER))) this.#rewrite();
     if (!this.#takesReports) this.#reports.clear();
     if (this.#hasUnsent) this.#flushSoon();
   }
@@ -417,6 +459,10 @@ export class Pipeline implements FrameSink, Flushed {
 
   /** Removes and returns the calls that were never handed to a connection. */
   withdraw(): Call[] {
+    return [...this.#withdrawBatch(), ...this.window.withdraw()];
+  }
+
+  #withdrawBatch(): Call[] {
     this.#renewals = undefined;
     const calls = this.#take(false);
     this.#dropBatch();
@@ -427,12 +473,15 @@ export class Pipeline implements FrameSink, Flushed {
   takeFrame(bytes: Buffer, view: DataView, at: number, end: number): boolean {
     const id = view.getInt32(at + ID_AT, true);
     const call = this.#pending.find(id);
-    if (call === undefined || this.isUnsent(call)) return this.#takeOther(id, bytes, at, end);
+    if (call === undefined || this.#isInBatch(call)) return this.#takeOther(id, bytes, at, end);
+    const status = bytes[at + STATUS_AT] as number;
+    const isRefusal = status !== Status.OK && REFUSALS.has(status);
+    if (!isRefusal && status !== Status.NOT_ENOUGH_REPLICAS) this.window.delivered(call, end - at);
     this.#release(call, true);
     if (call.isSettled) return true;
-    const status = bytes[at + STATUS_AT] as number;
     this.vitals.onResponse();
-    if (status !== Status.OK && REFUSALS.has(status)) {
+    if (isRefusal) {
+      this.#hasRedirected ||= status === Status.MOVED;
       call.detach();
       const epoch =
         status === Status.MOVED && end - at >= RESPONSE_HEADER_BYTES + 4 ? view.getUint32(at + 12, true) : 0;
@@ -468,10 +517,11 @@ export class Pipeline implements FrameSink, Flushed {
     if (call === undefined || this.isUnsent(call) || !isPlainBytes(call, header)) return undefined;
     return (value) => {
       if (this.#pending.find(id) !== call) return false;
+      this.window.delivered(call, RESPONSE_HEADER_BYTES + value.length);
       this.#release(call, true);
       if (call.isSettled) return true;
       this.vitals.onResponse();
-      call.succeed(value, RESPONSE_HEADER_BYTES + value.length);
+      call.succeed(value);
       return true;
     };
   }
@@ -484,16 +534,24 @@ export class Pipeline implements FrameSink, Flushed {
     let isBatchThinner = false;
     for (const call of this.#pending.calls) {
       if (call === undefined || call.isSettled || call.deadlineAt > polledAt) continue;
+      if (call.pacing !== undefined) this.window.renew(call);
       if (!this.isOverdue(call.deadlineAt, call.is(Mark.POSTPONED))) continue;
       const isUnsent = this.isUnsent(call);
       call.fail(deadlineError(call, isUnsent, this.lostBy));
       this.#renewals?.delete(call);
       isBatchThinner ||= isUnsent;
-      // A call that waits for replicas says nothing about their leader.
-      const isOwnDelay = call.isServedAtOnce && !call.is(Mark.SHORTENED);
+      // A call that waits for replicas says nothing about their leader. An overloaded node needs no breaker, which
+      // would move its reads to other busy nodes.
+      const isOwnDelay =
+        call.isServedAtOnce && !call.is(Mark.SHORTENED) && (!this.window.isOverloaded || this.isHeldBack);
       if (!isUnsent && isOwnDelay && (!isBehind || this.isHeldBack)) this.vitals.timedOut();
     }
     if (isBatchThinner) this.#rewrite();
+    this.window.sweep(this.#pending.calls);
+  }
+
+  fillsLink(steadyMs: number): boolean {
+    return this.window.fillsLink(this.#pending.calls, steadyMs);
   }
 
   /** Whether a caller must be failed. A grace period is of no use if the node is down or silent. */
@@ -545,11 +603,18 @@ export class Pipeline implements FrameSink, Flushed {
 
   /** Makes new calls of the sent ones that `isWanted` selects, to be sent elsewhere. Late responses are ignored. */
   takeOver(isWanted: (call: Call) => boolean): Call[] {
-    return this.waiting(true).flatMap((call) => (isWanted(call) ? [call.takeOver()] : []));
+    const calls = this.#open(true).filter(isWanted);
+    for (const call of calls) if (call.pacing !== undefined) this.window.renew(call);
+    return calls.map((call) => call.takeOver());
   }
 
   /** The sent calls (or the unsent ones) whose callers are still waiting. */
   waiting(isSent: boolean): Call[] {
+    const behind = isSent ? [] : this.window.waiting.all().map(({ ticket }) => ticket.call);
+    return [...this.#open(isSent), ...behind.filter(({ isSettled }) => !isSettled)];
+  }
+
+  #open(isSent: boolean): Call[] {
     const { calls } = this.#pending;
     return calls.filter((call): call is Call => call?.isSettled === false && this.isUnsent(call) !== isSent);
   }
@@ -558,7 +623,7 @@ export class Pipeline implements FrameSink, Flushed {
   failAll(errorFor: (call: Call, isUnsent: boolean) => HengeError): void {
     for (const call of this.#pending.calls) call?.fail(errorFor(call, this.isUnsent(call)));
     this.#take(true);
-    this.withdraw();
+    for (const call of this.withdraw()) call.fail(errorFor(call, true));
   }
 
   #takeOther(id: number, bytes: Buffer, at: number, end: number): boolean {
@@ -575,6 +640,10 @@ export class Pipeline implements FrameSink, Flushed {
   }
 
   isUnsent(call: Call): boolean {
+    return this.#isInBatch(call) || call.pacing?.isWaiting === true;
+  }
+
+  #isInBatch(call: Call): boolean {
     return ((call.sequence - this.#batchSequence) | 0) >= 0;
   }
 
@@ -582,6 +651,7 @@ export class Pipeline implements FrameSink, Flushed {
     if (this.wave !== 'responded' && !this.isUnsent(call)) this.flusher.responded(this);
     if (call.id === this.vitals.timedId) this.vitals.endTiming(hasResponse);
     this.#pending.remove(call);
+    if (call.pacing !== undefined) this.window.discharge(call);
     const buffer = call.buffer;
     if (--buffer.live > 0 || buffer.isRetired) return;
     if (buffer !== this.#buffer) {

@@ -11,6 +11,9 @@ import type { KeyQueues } from '../order/key-queues.js';
  * Most requests that one getMany, setMany or deleteMany has drafted at a time: enough to fill every node's pipeline.
  */
 export const MANY_IN_FLIGHT_MAX = 4_096;
+/** A batch takes about so long to draft and to decode. On a longer link batches are larger, up to this factor. */
+const BATCH_MS = 8;
+const FAR_BATCHES_MAX = 8;
 /** So few requests need no window: at 1 MiB each, a link of 100 Mbit/s carries them within the default deadline. */
 const FEW_MAX = 10;
 
@@ -54,7 +57,10 @@ export function laidOver<O extends object>(common: O | undefined, own: O | undef
 
 /** Undefined if the items need no window. Progress does not renew a deadline that the caller has named. */
 export function bulkFor(items: Iterable<unknown>, options?: CallOptions): Bulk | undefined {
-  return Array.isArray(items) && items.length <= FEW_MAX ? undefined : new Bulk(options?.deadlineMs === undefined);
+  const size = Array.isArray(items) ? items.length : (items as Partial<Set<unknown>> | undefined)?.size;
+  return Array.isArray(items) && items.length <= FEW_MAX
+    ? undefined
+    : new Bulk(options?.deadlineMs === undefined, size);
 }
 
 /**
@@ -70,7 +76,9 @@ export function inBatches<I, R>(
     return Promise.reject(wrongArgument(`a list is needed, not ${shown(items)}`));
   const known = listOf(items);
   if (known === undefined) return fromIterator(queues, items, inBulk(queues, request, bulk));
-  return queues.list({ items: known, prefix, isWrite, bulk, keyOf, request }).run(MANY_IN_FLIGHT_MAX);
+  const far = known.length > MANY_IN_FLIGHT_MAX ? Math.floor(queues.router.quickestMs / BATCH_MS) : 0;
+  const batchMax = MANY_IN_FLIGHT_MAX * Math.min(1 + far, FAR_BATCHES_MAX);
+  return queues.list({ items: known, prefix, isWrite, bulk, keyOf, request }).run(batchMax);
 }
 
 /** Each item is a call of its own, which is made when the iterator yields it. */

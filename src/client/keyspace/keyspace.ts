@@ -9,6 +9,7 @@ import { escapeBraces } from '../base/braces.js';
 import { wrongArgument } from '../base/errors.js';
 import { joinKeys, type Key } from '../base/key.js';
 import type { Ttl } from '../base/times.js';
+import { Bulk } from '../calls/call.js';
 import {
   type CallOptions,
   type CreateOptions,
@@ -89,8 +90,8 @@ export class Keyspace<V = unknown> {
   }
 
   /** @internal For adapters: the calls that the returned function makes share a window, like those of `getMany`. */
-  inBulk<I, R>(call: (item: I) => R): (item: I) => R {
-    return inBulk(this.#parts.queues, call);
+  inBulk<I, R>(call: (item: I) => R, count?: number): (item: I) => R {
+    return inBulk(this.#parts.queues, call, new Bulk(true, count));
   }
 
   /** @internal For adapters: corrects the count of hits and misses. `read` is the level of the read. Never fails. */

@@ -69,16 +69,7 @@ import { msLeft } from '../tags/marker-store.js';
 import { isTagged, NEVER, type Stamp } from '../tags/options.js';
 import { setTagged } from '../tags/tagged-set.js';
 import { type AppKeyOf, type KeyEvent, KeyWatch } from '../watch/watch.js';
-import {
-  bulkFor,
-  countOf,
-  entriesOf,
-  inBatches,
-  laidOver,
-  MANY_IN_FLIGHT_MAX,
-  pairOf,
-  type ValuesByKey,
-} from './batches.js';
+import { bulkFor, countOf, entriesOf, inBatches, laidOver, pairOf, type ValuesByKey } from './batches.js';
 
 /** The parts of a client that all its keyspaces use. henge.ts puts them together. */
 export interface Parts extends LoadParts {
@@ -158,17 +149,7 @@ export class Operations {
   }
 
   getMany<T = unknown>(keys: Iterable<Key>, options?: GetOptions, note?: ReadNote): Promise<(T | undefined)[]> {
-    const request = (key: Key): Promise<T | undefined> => this.get<T>(key, options, note);
-    const bulk = bulkFor(keys, options);
-    if (bulk === undefined || !Array.isArray(keys) || typeof keys[0] !== 'string')
-      return this.#readMany(keys, request, bulk);
-    const sizes = this.#router.bulk.sizesOf(this.#prefix + keys[0]);
-    const beganAt = this.#router.now;
-    const isLight = sizes.isLight(keys.length, Math.min(keys.length, MANY_IN_FLIGHT_MAX), beganAt);
-    if (isLight) return this.#readMany(keys, request, undefined);
-    return this.#readMany(keys, request, bulk).finally(() =>
-      sizes.noteRead(bulk.responses, bulk.bytes, beganAt, this.#router.now),
-    );
+    return this.#readMany(keys, (key) => this.get<T>(key, options, note), bulkFor(keys, options));
   }
 
   #readMany<T>(keys: Iterable<Key>, request: (key: Key) => Promise<T>, bulk: Bulk | undefined): Promise<T[]> {

@@ -1,11 +1,11 @@
 /**
- * The items of a bulk call, which drafts them batch by batch and sends them as its window allows. All of them count as
+ * The items of a bulk call, which hands them to their pipelines batch by batch. All of them count as
  * made with the call, so a later call on a key first sends that key's unsent items. It finds them with one lookup,
  * however many and long the lists are (unsent-items.ts).
  */
 
 import { joinKeys, type Key } from '../base/key.js';
-import type { Bulk, CallObserver } from '../calls/call.js';
+import type { Bulk } from '../calls/call.js';
 import { idOf, runningHashOf } from './key-table.js';
 import type { ItemList, UnsentItems } from './unsent-items.js';
 
@@ -33,8 +33,6 @@ export class BulkList<I = unknown, R = unknown> implements ItemList {
   #next = 0;
   /** Items before this one were sent. */
   #batchStart = 0;
-  /** The reads of the present batch that had to wait for the window. */
-  #paced: (CallObserver | undefined)[] = [];
   #prefixHash: number | undefined;
   /** The results of the items that were sent ahead of their batch. */
   #ahead: Map<number, Promise<R> | undefined> | undefined;
@@ -48,7 +46,7 @@ export class BulkList<I = unknown, R = unknown> implements ItemList {
 
   /** Sends all items, in batches of at most this size, and resolves to their results. */
   async run(batchMax: number): Promise<R[]> {
-    const { items, bulk } = this.listed;
+    const { items, isWrite, bulk } = this.listed;
     let results: R[] = [];
     if (items.length > batchMax) this.#enter(true);
     try {
@@ -61,14 +59,13 @@ export class BulkList<I = unknown, R = unknown> implements ItemList {
           void Promise.allSettled(batch);
           throw error;
         }
-        // Other calls can come in between from here on.
-        if (this.#next === items.length && this.#paced.length === 0) this.#end();
+        // Other calls can come in between from here on. A clear must not overtake reads that wait for a window.
+        if (this.#next === items.length && (isWrite || !bulk?.waiting)) this.#end();
         else this.#enter(false);
         const ended = await Promise.all(batch);
         if (results.length === 0) results = ended;
         else results.push(...ended);
         this.#batchStart = this.#next;
-        this.#paced = [];
       } while (this.#next < items.length);
     } finally {
       this.#end();
@@ -77,13 +74,11 @@ export class BulkList<I = unknown, R = unknown> implements ItemList {
   }
 
   #fill(batch: Promise<R>[], batchMax: number): void {
-    const { items, isWrite, bulk, request } = this.listed;
+    const { items, request } = this.listed;
     while (this.#next < items.length) {
       const at = this.#next++;
-      if (bulk !== undefined) bulk.paced = undefined;
       batch.push(this.#ahead?.get(at) ?? request(items[at] as I));
       this.#ahead?.delete(at);
-      if (!isWrite && bulk?.paced !== undefined) this.#paced[at - this.#batchStart] = bulk.paced;
       if (batch.length === batchMax || this.drafting.isCrowded) return;
     }
   }
@@ -103,8 +98,7 @@ export class BulkList<I = unknown, R = unknown> implements ItemList {
   }
 
   isSent(at: number): boolean {
-    if (at >= this.#next) return this.#ahead?.has(at) === true;
-    return at < this.#batchStart || this.#paced[at - this.#batchStart] === undefined;
+    return at < this.#next || this.#ahead?.has(at) === true;
   }
 
   /** Looks at each item if the prefix is longer than that of the list. */
@@ -150,17 +144,11 @@ export class BulkList<I = unknown, R = unknown> implements ItemList {
   }
 
   sendAhead(at: number): void {
-    if (at < this.#next) {
-      this.#paced[at - this.#batchStart]?.expedite();
-      this.#paced[at - this.#batchStart] = undefined;
-      return;
-    }
-    // A write keeps its place in its queue while it waits for the window, but a read would not.
-    const { items, isWrite, bulk, request } = this.listed;
+    const { items, bulk, request } = this.listed;
     this.#ahead ??= new Map();
     // The value's toJSON may call the client, which must not find the item again.
     this.#ahead.set(at, undefined);
-    const result = this.#asThisCall(isWrite ? bulk : undefined, async () => request(items[at] as I));
+    const result = this.#asThisCall(bulk, async () => request(items[at] as I));
     // Its batch may come much later, or never.
     result.catch(() => undefined);
     this.#ahead.set(at, result);

@@ -226,8 +226,8 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
       this.#start(next);
     }
     this.#releaseFollowers();
-    if (this.#waiters !== undefined && this.#waiters.last?.draft.bulk === undefined)
-      this.last?.call?.observer?.expedite();
+    const awaited = this.#waiters && this.#waiters.last?.draft.bulk === undefined ? this.last?.call : undefined;
+    awaited?.pipeline?.window.expedite(awaited);
     if (this.#waiters ?? this.#followers ?? this.parked > 0) {
       this.parts.watched.add(this);
       this.router.watchDeadlines();
@@ -294,7 +294,6 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
   }
 
   #mayPipeline(draft: Draft): boolean {
-    if (draft.bulk === undefined) this.last?.call?.observer?.expedite();
     const { last } = this;
     if (last === undefined) return true;
     if (this.isClosed || (last.state !== 'sent' && last.state !== 'applied')) return false;
@@ -315,7 +314,7 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
   #startRead(read: WaitingRead): void {
     const { held } = read;
     read.state = 'gone';
-    // It leaves this queue here, so later calls would overtake it in its bulk call's window.
+    // It leaves this queue here, so a later clear would overtake it in its bulk call's window.
     read.draft.bulk = undefined;
     const result = (async () => this.#read(this.shorten(read), read.ahead))();
     read.resolve(held === undefined ? result : result.catch((error) => held.fallBack(error)));
@@ -352,14 +351,10 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
   }
 
   #read(draft: Draft, ahead: Ahead): Promise<unknown> {
-    if (this.last === undefined) return this.router.issue(draft);
-    draft.bulk = undefined;
-    return pipelineRead(this, draft, ahead);
+    return this.last === undefined ? this.router.issue(draft) : pipelineRead(this, draft, ahead);
   }
 
   #write(draft: Draft, sequence: number, take?: Steps): Promise<unknown> {
-    // A bulk call's window would take the request out of its place on the connection.
-    if (this.last !== undefined) draft.bulk = undefined;
     const write = this.add(signatureOf(draft), sequence);
     if (take !== undefined) {
       write.steps = take;
@@ -418,7 +413,7 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
 
 /** Whether the write lasts as long as this client needs to send it, rather than until a fixed deadline. */
 const isPacedHere = ({ isUpload, call }: StartedWrite): boolean =>
-  isUpload || (call?.observer !== undefined && call.attempts === 0 && call.observer.wasPaced);
+  isUpload || (call?.pacing?.bulk !== undefined && call.attempts === 0 && call.pacing.wasPaced);
 
 const keepsTtl = ({ opcode, flags }: WriteKind): boolean =>
   opcode === Opcode.SET && (flags & RequestFlag.KEEP_TTL) !== 0;

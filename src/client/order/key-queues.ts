@@ -48,7 +48,7 @@ export class KeyQueues {
   #waitingBytes = 0;
 
   constructor(
-    private readonly router: RequestRouter,
+    readonly router: RequestRouter,
     private readonly encoder: Encoder | undefined,
     private readonly writer: Writer,
     private readonly unsentBytesMax: number,

@@ -8,13 +8,14 @@
  * lost one, requests that still wait for the lost node are handed back and sent to the new leader.
  */
 
-import { FAILOVER_MS_MIN, HANDED_SLOTS_BYTES, readHandedSlots, readResponse } from '../../protocol/index.js';
+import { FAILOVER_MS_MIN, HANDED_SLOTS_BYTES, Opcode, readHandedSlots, readResponse } from '../../protocol/index.js';
 import { NO_NODE, type Slot, slotOf } from '../../ring/index.js';
 import type { Deadlines } from '../base/deadlines.js';
 import { closedError, HengeError } from '../base/errors.js';
-import type { Call } from '../calls/call.js';
+import { type Call, ReadFlag } from '../calls/call.js';
 import type { Quota } from '../calls/copy-read.js';
 import { unreachableError } from '../calls/response.js';
+import { SizesByPrefix } from '../calls/value-sizes.js';
 import { Flusher } from '../connection/flusher.js';
 import { Forwarders } from '../connection/forwarders.js';
 import { NodeLink } from '../connection/link.js';
@@ -103,6 +104,7 @@ export class ClusterMap {
       random,
       forwarders,
       quickestMs,
+      sizes: new SizesByPrefix(),
     };
     this.#seeds = new SeedLinks(settings.seeds, (address) => this.#makeLink(address, undefined));
   }
@@ -120,11 +122,24 @@ export class ClusterMap {
     return false;
   }
 
+  /** The memory of the requests of bulk calls that wait for their windows. */
+  get waitingBulkBytes(): number {
+    let bytes = 0;
+    for (const link of this.#links) bytes += link?.pipeline.window.waiting.bulkBytes ?? 0;
+    return bytes;
+  }
+
+  /** The round trip to the nearest node. */
+  get quickestMs(): number {
+    return this.#linkOptions.quickestMs();
+  }
+
   /**
    * A caller waits for the topology, a call may still get a response, or a node with an open breaker must be probed.
    */
   get needsSweeps(): boolean {
-    const isBusy = (link: NodeLink): boolean => link.pipeline.inFlight > 0 || (link.isUp && link.isBarred);
+    const isBusy = ({ pipeline, isUp, isBarred }: NodeLink): boolean =>
+      pipeline.inFlight + pipeline.window.waiting.count > 0 || (isUp && isBarred);
     return this.#waiters.count > 0 || this.#backlog.isOpen || [...this.allLinks()].some(isBusy);
   }
 
@@ -280,10 +295,21 @@ export class ClusterMap {
   sweep(): void {
     this.#backlog.look(this.allLinks());
     for (const link of this.allLinks()) link.readRest();
+    this.#noteFullLink();
     for (const link of this.allLinks()) link.sweep();
     this.#waiters.look();
     this.#waiters.expire();
     this.#leaving.closeIdle();
+  }
+
+  /** On a full link, one connection can starve the others. Their silence then says little about their nodes. */
+  #noteFullLink(): void {
+    const steadyMs = this.#linkOptions.deadlines.steady.now();
+    const isFull = this.#links.some((link) => link?.pipeline.fillsLink(steadyMs));
+    for (const { pipeline } of this.allLinks()) {
+      if (pipeline.window.isOverloaded || (isFull && pipeline.window.reads > 0))
+        pipeline.vitals.crowdedOutAt = steadyMs;
+    }
   }
 
   close(error: HengeError): void {
@@ -313,11 +339,19 @@ export class ClusterMap {
       up: (epoch) => this.#up(link, epoch),
       down: (calls, error, isNews) => this.#down(link, calls, error, isNews),
       returned: (calls) => this.events.returned(link, calls),
+      rerouted: (call) => this.#reroute(link, call),
       doubtChanged: () => this.#doubtChanged(link),
       forwarding: this.events.forwarding,
       direct: this.events.direct,
     });
     return link;
+  }
+
+  #reroute(link: NodeLink, call: Call): boolean {
+    const isForAnyCopy = call.opcode === Opcode.GET && call.level >= ReadFlag.NEAREST;
+    if (isForAnyCopy || this.leaderOf(slotOf(call.key)) === link) return false;
+    this.events.returned(link, [call]);
+    return true;
   }
 
   #up(link: NodeLink, epoch: number): void {

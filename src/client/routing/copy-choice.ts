@@ -71,7 +71,13 @@ export class CopyChoice {
     const { latencyMs } = link;
     const isSlow = isMuchSlower(latencyMs, quickestMs);
     if (latencyMs > quickestMs) link.probe(isSlow);
-    return (isSlow ? SLOW_COST : 0) + (this.#fixedCosts[member] as number) + latencyMs + link.pipeline.inFlight;
+    return (
+      (isSlow ? SLOW_COST : 0) +
+      (this.#fixedCosts[member] as number) +
+      latencyMs +
+      link.pipeline.inFlight +
+      link.pipeline.window.waiting.count
+    );
   }
 
   #lags(member: number, slot: Slot): boolean {

@@ -81,7 +81,8 @@ export class Hedges {
   /** A hedge to a much quicker copy is free. If all nodes are slow, there is none. */
   #hedge(call: Call, slot: Slot, link: NodeLink): boolean {
     const copy = this.map.copyOf(slot, link);
-    if (copy === undefined || !(link.isMuchSlowerThan(copy) || this.#budget.spend())) return false;
+    if (copy === undefined) return false;
+    if (!link.isMuchSlowerThan(copy) && (call.pacing?.isWaiting || !this.#budget.spend())) return false;
     // A failed hedge changes nothing: the first copy still has the call.
     const failed = (): void => undefined;
     copy.pipeline.adopt(call.partFor(ReadFlag.NEAREST, (frame) => respond(call, frame), failed));

@@ -15,11 +15,11 @@ import { closedError, HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { clearInterval, eventLoop, setInterval, setTimeout } from '../base/timers.js';
 import {
-  type Bulk,
   Call,
   type Draft,
   FrameBuffer,
   Mark,
+  pacingOf,
   ReadFlag,
   type Reject,
   type Resolve,
@@ -27,13 +27,11 @@ import {
 } from '../calls/call.js';
 import { HeldCalls } from '../calls/held.js';
 import { requestError } from '../calls/request-error.js';
-import { deadlineError, errorOf, lostError, unsentError } from '../calls/response.js';
+import { deadlineError, errorOf, lostError, shedError, unsentError } from '../calls/response.js';
 import { Budget, isBehind, type RetryReasonKind, retryAfter, retryReasonOf, whyNotReady } from '../calls/retry.js';
 import { SharedReads } from '../calls/shared-reads.js';
 import { checkValue, roomFor, writeFrame } from '../connection/frame-writer.js';
 import type { NodeLink } from '../connection/link.js';
-import { Ticket } from './bulk-flow.js';
-import { BulkQueue } from './bulk-queue.js';
 import { type ClusterEvents, ClusterMap } from './cluster-map.js';
 import { Detours } from './detours.js';
 import { SlowHandOvers } from './hand-overs.js';
@@ -54,8 +52,6 @@ interface Failed {
   readonly error?: HengeError;
 }
 
-type Begun = (call: Call) => void;
-
 export class RequestRouter {
   /** The public methods refuse new calls. Open ones may send further requests until `close`. */
   isClosing = false;
@@ -68,7 +64,6 @@ export class RequestRouter {
   readonly #detours: Detours;
   readonly #hedges: Hedges | undefined;
   readonly #handOvers: SlowHandOvers;
-  readonly #bulk: BulkQueue;
   #issued = 0;
   #degraded = 0;
   /** Requests take the slow path even if all nodes are healthy. */
@@ -99,7 +94,7 @@ export class RequestRouter {
       (call, status) => this.#errorFor(call, status),
     );
     this.sharedReads = new SharedReads(this.#deadlines, (call) =>
-      deadlineError(call, call.isUnsent, this.#map.lastError),
+      call.pacing?.isWaiting ? shedError() : deadlineError(call, call.isUnsent, this.#map.lastError),
     );
     this.#detours = new Detours(this.#map, {
       isOverdue: (call) => this.#deadlines.isOverdue(call.deadlineAt),
@@ -107,7 +102,6 @@ export class RequestRouter {
       short: (call, newer) => this.#retry(call, 'short', Status.NOT_READY, newer),
     });
     this.#handOvers = new SlowHandOvers(clock);
-    this.#bulk = new BulkQueue(this.#deadlines, (ticket) => this.#sendWaiting(ticket));
     const toLeader = (call: Call): void =>
       this.msLeft(call.deadlineAt) > 0 ? this.#send(call) : call.fail(deadlineError(call, false));
     const { hedgePercentile } = settings;
@@ -146,9 +140,9 @@ export class RequestRouter {
     return link !== undefined && this.#map.isSlow(link);
   }
 
-  /** The requests of bulk calls that wait for room on their links. */
-  get bulk(): Pick<BulkQueue, 'count' | 'sizesOf'> {
-    return this.#bulk;
+  /** The round trip to the nearest node. */
+  get quickestMs(): number {
+    return this.#map.quickestMs;
   }
 
   get watches(): Watchable {
@@ -195,7 +189,7 @@ export class RequestRouter {
 
   /** Number of calls whose callers are still waiting. */
   get awaited(): number {
-    let count = this.#held.count + this.#bulk.count;
+    let count = this.#held.count;
     for (const link of this.#map.allLinks()) count += link.pipeline.awaited;
     return count;
   }
@@ -259,9 +253,9 @@ export class RequestRouter {
     return this.#map.isCutOff;
   }
 
-  /** Whether the pipeline of any node is half full, or the bulk queue full; with a key, its leader's pipeline. */
+  /** Whether the pipeline of any node is half full, or bulk calls hold too much; with a key, its leader's pipeline. */
   isCrowded(key?: Key): boolean {
-    if (key === undefined) return this.#map.isCrowded || this.#bulk.bytes >= this.settings.unsentBytesMax;
+    if (key === undefined) return this.#map.isCrowded || this.#map.waitingBulkBytes >= this.settings.unsentBytesMax;
     return this.#map.isCrowded && this.#map.leaderOf(slotOf(key))?.pipeline.isCrowded === true;
   }
 
@@ -278,7 +272,6 @@ export class RequestRouter {
    */
   issue(draft: Draft): Promise<unknown> {
     this.#issued++;
-    if (draft.bulk !== undefined) return this.#issueInBulk(draft, draft.bulk);
     const map = this.#map;
     if (this.#held.count > 0 || map.hasDoubtfulLink || this.#checksAll) return this.#issueChecked(draft);
     if (map.only !== undefined) return map.only.pipeline.append(draft, this.sharedReads);
@@ -309,50 +302,14 @@ export class RequestRouter {
   close(): void {
     const error = closedError();
     this.#map.close(error);
-    this.#bulk.failAll(error);
     this.#held.failAll(error);
     this.#deadlines.stop();
   }
 
-  #issueInBulk(draft: Draft, bulk: Bulk): Promise<unknown> {
+  /** Sends a request when something is wrong somewhere, reads are hedged, or the client is closed. */
+  #issueChecked(draft: Draft): Promise<unknown> {
     if (this.#map.isClosed) return rejectLater(closedError());
     const slot = slotOf(draft.key);
-    const queue = this.#bulk;
-    const flow = queue.flowOf(bulk, draft.key, this.#map.leaderOf(slot));
-    if (!flow.admits(draft)) {
-      const hold = (call: Call): void => queue.hold(new Ticket(flow, call, draft, slot));
-      return this.#issueIn(queue.bufferFor(roomFor(draft)), draft, hold);
-    }
-    return this.#issueChecked(draft, slot, (call) => {
-      const ticket = new Ticket(flow, call, draft, slot);
-      flow.add(ticket);
-      flow.start(ticket);
-    });
-  }
-
-  /** Sends a request of a bulk call whose turn has come. */
-  #sendWaiting({ call, slot, mayHedge }: Ticket): void {
-    const { isOrdinaryRead } = call;
-    const link = this.#linkFor(call, slot);
-    if (this.#held.blocks(slot, isOrdinaryRead)) this.#held.queue(call);
-    else if (link?.isDoubtful !== false) this.#sendInDoubt(call, link);
-    else {
-      const hedges = isOrdinaryRead && mayHedge ? this.#hedges : undefined;
-      const copy = hedges?.substituteFor(link, slot);
-      if (copy !== undefined) hedges?.divert(call, copy);
-      else {
-        this.#adopt(link, call);
-        hedges?.watch(call, slot, link);
-      }
-    }
-  }
-
-  /**
-   * Sends a request when something is wrong somewhere, reads are hedged, or the client is closed. `begun` gets
-   * the call, if one is made.
-   */
-  #issueChecked(draft: Draft, slot = slotOf(draft.key), begun?: Begun): Promise<unknown> {
-    if (this.#map.isClosed) return rejectLater(closedError());
     const level = readLevel(draft);
     const isOrdinaryRead = level === ReadFlag.PRIMARY || level === ReadFlag.NEAREST;
     const link = level === ReadFlag.NEAREST ? this.#map.nearestTo(slot) : this.#map.leaderOf(slot);
@@ -360,34 +317,28 @@ export class RequestRouter {
     if (isUnreachable && !(isOrdinaryRead && this.#map.detourOf(slot) !== undefined)) {
       return rejectLater(requestError(this.#map.unreachable(), draft, undefined));
     }
-    if (this.#held.blocks(slot, isOrdinaryRead))
-      return this.#issueApart(draft, begun, (call) => this.#held.queue(call));
+    if (this.#held.blocks(slot, isOrdinaryRead)) return this.#issueApart(draft, (call) => this.#held.queue(call));
     if (link?.isDoubtful === false) {
-      return isOrdinaryRead
-        ? this.#issueRead(draft, slot, link, begun)
-        : link.pipeline.append(draft, this.sharedReads, begun);
+      return isOrdinaryRead ? this.#issueRead(draft, slot, link) : link.pipeline.append(draft, this.sharedReads);
     }
     // Without a link, the key's leader is just starting, or has not registered.
     if (link === undefined || (isOrdinaryRead && this.#map.hasOtherCopies)) {
-      return this.#issueApart(draft, begun, (call) => this.#send(call));
+      return this.#issueApart(draft, (call) => this.#send(call));
     }
     if (this.#bars(link, draft.deadlineMs)) return rejectLater(requestError(barredError(link), draft, link));
-    return link.pipeline.append(draft, this.sharedReads, begun);
+    return link.pipeline.append(draft, this.sharedReads);
   }
 
   /**
    * Sends an ordinary read whose node is not doubtful. Only the leader gives leases, so it gets all reads that want
    * one.
    */
-  #issueRead(draft: Draft, slot: Slot, link: NodeLink, begun: Begun | undefined): Promise<unknown> {
+  #issueRead(draft: Draft, slot: Slot, link: NodeLink): Promise<unknown> {
     const hedges = draft.mayHedge && draft.resultKind !== ResultKind.LEASE ? this.#hedges : undefined;
-    if (hedges === undefined) return link.pipeline.append(draft, this.sharedReads, begun);
+    if (hedges === undefined) return link.pipeline.append(draft, this.sharedReads);
     const copy = (draft.flags & RequestFlag.LEASE) === 0 ? hedges.substituteFor(link, slot) : undefined;
-    if (copy !== undefined) return this.#issueApart(draft, begun, (call) => hedges.divert(call, copy));
-    return link.pipeline.append(draft, this.sharedReads, (call) => {
-      begun?.(call);
-      hedges.watch(call, slot, link);
-    });
+    if (copy !== undefined) return this.#issueApart(draft, (call) => hedges.divert(call, copy));
+    return link.pipeline.append(draft, this.sharedReads, (call) => hedges.watch(call, slot, link));
   }
 
   /**
@@ -400,22 +351,15 @@ export class RequestRouter {
   }
 
   /** Makes a call of the draft, and gives it to `take` instead of a pipeline. */
-  #issueApart(draft: Draft, begun: Begun | undefined, take: Begun): Promise<unknown> {
-    return this.#issueIn(new FrameBuffer(roomFor(draft)), draft, (call) => {
-      begun?.(call);
-      take(call);
-    });
-  }
-
-  /** The same with the frame at the end of this frame buffer. */
-  #issueIn(buffer: FrameBuffer, draft: Draft, take: Begun): Promise<unknown> {
+  #issueApart(draft: Draft, take: (call: Call) => void): Promise<unknown> {
+    const buffer = new FrameBuffer(roomFor(draft));
     const bytes = writeFrame(buffer, draft, 0, this.#map.valueBytesMax);
     const joined = this.sharedReads.join(draft, buffer);
     if (joined !== undefined) return joined;
     buffer.isRetired = true;
     return new Promise((resolve: Resolve, reject: Reject) => {
       const call = new Call(draft, this.#deadlines.now() + draft.deadlineMs, buffer, resolve, reject);
-      call.start = buffer.end;
+      call.pacing = pacingOf(draft);
       call.bytes = bytes;
       buffer.end += bytes;
       this.sharedReads.add(call);
@@ -601,11 +545,10 @@ export class RequestRouter {
   }
 
   #sweep(): boolean {
-    this.#bulk.sweep();
     this.#map.sweep();
     this.#held.expire(this.#deadlines);
     this.sharedReads.sweep();
-    return this.onSweep() || this.#held.count > 0 || this.#bulk.count > 0 || this.#map.needsSweeps;
+    return this.onSweep() || this.#held.count > 0 || this.#map.needsSweeps;
   }
 }
 

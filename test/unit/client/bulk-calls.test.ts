@@ -1,6 +1,6 @@
 /** Bulk calls to a node that moves 4 MB a second, so that each takes twice the client's deadline. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { BulkWindow, ValueSizes } from '../../../src/client/routing/bulk-window.js';
+import { WindowSize } from '../../../src/client/connection/window/window-size.js';
 import { Henge } from '../../../src/index.js';
 import { Opcode } from '../../../src/protocol/index.js';
 import { ReferenceCluster } from '../../support/client-cluster.js';
@@ -29,6 +29,8 @@ afterEach(async () => {
   await server.stop();
 });
 
+const waiting = (): number => Henge.routerOf(client).linkNamed('a')?.pipeline.window.waiting.count as number;
+
 function capLink(): void {
   let freeAt = 0;
   server.intercept = ({ opcode, key, value }) => {
@@ -56,22 +58,6 @@ it.each<[string, () => Promise<unknown[]>, number]>([
   expect(results).toHaveLength(length);
 });
 
-it('many small values go without a window only if the link has just carried as many quickly', () => {
-  const isLightAfter = (keys: number, tookMs: number): boolean => {
-    const sizes = new ValueSizes();
-    sizes.noteRead(keys, keys * 500, 0, tookMs);
-    return sizes.isLight(keys, keys, tookMs);
-  };
-  expect([isLightAfter(20_000, 11_000), isLightAfter(20_000, 40), isLightAfter(30, 300)]).toEqual([false, true, true]);
-});
-
-it('a call of several batches goes without a window if one batch arrives quickly', () => {
-  const sizes = new ValueSizes();
-  sizes.noteRead(10_000, 3_000_000, 0, 100);
-  const isLight = (keys: number, inFlight: number): boolean => sizes.isLight(keys, inFlight, 100);
-  expect([isLight(10_000, 4_096), isLight(10_000, 10_000), isLight(30_000, 4_096)]).toEqual([true, false, false]);
-});
-
 it('values that are far larger than those before them still arrive', async () => {
   capLink();
   const missing = Array.from({ length: 500 }, (_, i) => `page:${i}:missing`);
@@ -87,7 +73,7 @@ it('a silent node fails all requests at the first deadline', async () => {
   server.intercept = () => 'ignore';
   expect(await errorOf(client.setMany(PAIRS))).toMatchObject({ code: 'DEADLINE', maybeApplied: true });
   await pass(30);
-  expect(Henge.routerOf(client).bulk.count).toBe(0);
+  expect(waiting()).toBe(0);
 });
 
 it('a clear does not overtake bulk reads that have waited for writes', async () => {
@@ -110,14 +96,14 @@ it('waiting requests keep their values, and their order with later calls', async
   expect([cleared, server.items.size]).toEqual([159, 0]);
 });
 
-it('only small values let the next getMany go without the window', async () => {
+it('only small values let the next getMany begin with a wide window', async () => {
   const waits = async (keys: readonly string[]): Promise<boolean> => {
     const read = client.getMany(keys);
-    const { count } = Henge.routerOf(client).bulk;
+    const count = waiting();
     await read;
     return count > 0;
   };
-  const missing = KEYS.map((key) => `missing:${key}`);
+  const missing = KEYS.slice(0, 100).map((key) => `missing:${key}`);
   expect([await waits(missing), await waits(missing), await waits(KEYS), await waits(KEYS)]).toEqual([
     true,
     false,
@@ -133,9 +119,9 @@ it('close() lets waiting requests finish', async () => {
 });
 
 it('the window grows again after its node has moved further away', () => {
-  const window = new BulkWindow();
-  window.delivered(10_000, 0, 1);
-  for (let sentAt = 0; sentAt < 2_000; sentAt += 10) window.delivered(10_000, sentAt, sentAt + 200);
+  const [window, kind] = [Object.assign(new WindowSize(), { isUsedUp: true }), { baseMs: Infinity }];
+  window.delivered(kind, 10_000, 0, 1);
+  for (let sentAt = 0; sentAt < 2_000; sentAt += 10) window.delivered(kind, 10_000, sentAt, sentAt + 200);
   expect(window.bytes).toBeGreaterThan(1_000_000);
 });
 
@@ -149,9 +135,8 @@ it('a call does not inherit the window of a link that was wide', async () => {
 
 it('the window shrinks if every large value is slow, unless the node is as far away', () => {
   const bytesAfter = (roundTripMs: number): number => {
-    const window = new BulkWindow();
-    window.open(0, roundTripMs);
-    for (let sentAt = 0; sentAt < 5_000; sentAt += 500) window.delivered(100_000, sentAt, sentAt + 480);
+    const [window, kind] = [Object.assign(new WindowSize(), { isUsedUp: true, roundTripMs }), { baseMs: Infinity }];
+    for (let sentAt = 0; sentAt < 5_000; sentAt += 500) window.delivered(kind, 100_000, sentAt, sentAt + 480);
     return window.bytes;
   };
   expect(bytesAfter(20)).toBeLessThan(100_000);

@@ -2,6 +2,7 @@ import { setImmediate as nextIteration } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { Deadlines } from '../../../src/client/base/deadlines.js';
 import { Draft, rawDraft } from '../../../src/client/calls/call.js';
+import { SizesByPrefix } from '../../../src/client/calls/value-sizes.js';
 import { Pipeline } from '../../../src/client/connection/pipeline.js';
 import { Opcode, responseFrame, Status } from '../../../src/protocol/index.js';
 
@@ -29,8 +30,8 @@ beforeEach(() => {
     () => false,
   );
   const ignored = (): void => {};
-  const events = { refused: ignored, pushed: ignored, dismissed: ignored };
-  pipeline = new Pipeline({ inFlightMax: 10, unsentBytesMax: 1_024 }, deadlines, events);
+  const events = { refused: ignored, pushed: ignored, dismissed: ignored, rerouted: () => false };
+  pipeline = new Pipeline({ inFlightMax: 10, unsentBytesMax: 1_024, sizes: new SizesByPrefix() }, deadlines, events);
   pipeline.attach((parts) => sent.push(...parts));
 });
 

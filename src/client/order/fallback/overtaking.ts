@@ -36,7 +36,7 @@ export class Overtaking {
 
   endIfSuperseded(write: StartedWrite): boolean {
     if (write.position >= this.#supersededBefore) return false;
-    write.call?.succeed(resultOf(write), 0);
+    write.call?.succeed(resultOf(write));
     return true;
   }
 
@@ -54,7 +54,7 @@ export class Overtaking {
     if (!this.#supersedes) return first && { write: swapWithRefused(write, first), value };
     const hasOvertaken = previous.position === position - 1 && previous.isRefused;
     this.#supersededBefore = Math.max(this.#supersededBefore, position);
-    for (let it = write.previous; it?.isRefused; it = write.previous) it.call?.succeed(resultOf(it), 0);
+    for (let it = write.previous; it?.isRefused; it = write.previous) it.call?.succeed(resultOf(it));
     return hasOvertaken && write.opcode === Opcode.DELETE ? { write, value: resultOf(write) } : undefined;
   }
 }
