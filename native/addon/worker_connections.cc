@@ -39,12 +39,13 @@ static napi_value makeValue(napi_env env, const ConnectionCounts& counts) {
   return makeRecord(env,
                     "open, clients, watchers, accepted, refused, timedOut, unsentBytes, redisClients, forwarders, "
                     "redisCommands, forwarded, forwardsInDoubt, subscribers, sinks, published, delivered, messageGaps, "
-                    "tooFewCopies, redisDegradedReads, redisWritesRepeated, redisWritesUncertain, redisWritesDropped",
+                    "tooFewCopies, redisDegradedReads, redisWritesRepeated, redisWritesUncertain, redisWritesDropped, "
+                    "slowedWrites",
                     counts.open, counts.clients, counts.watchers, counts.accepted, counts.refused, counts.timedOut,
                     counts.unsentBytes, counts.redisClients, counts.forwarders, counts.redisCommands, counts.forwarded,
                     counts.forwardsInDoubt, counts.subscribers, counts.sinks, counts.published, counts.delivered,
                     counts.messageGaps, counts.tooFewCopies, counts.redisDegradedReads, counts.redisWrites.repeated,
-                    counts.redisWrites.uncertain, counts.redisWrites.dropped);
+                    counts.redisWrites.uncertain, counts.redisWrites.dropped, counts.slowedWrites);
 }
 
 static napi_value makeValue(napi_env env, const FailedHandshakes& failed) {
@@ -369,6 +370,7 @@ std::vector<Method> connectionMethods() {
       {"linkUp", locked<tell<&Engine::linkUp>>},
       {"forwardUp", locked<session<&Session::forwardUp>>},
       {"setFailoverMs", locked<session<&Session::setFailoverMs>>},
+      {"setThrottling", locked<session<&Session::setThrottling>>},
       {"gateFeatures", locked<gateFeatures>},
       {"forward", locked<session<&Session::forward>>},
       {"relay", locked<session<&Session::relay>>},

@@ -150,7 +150,6 @@ std::vector<Method> slotMethods() {
       {"declareSynced", locked<copies<&Copies::catchUp, &CatchUp::declareSynced>>},
       {"finishFailover", locked<copies<&Copies::slots, &SlotStates::finishFailover>>},
       {"seal", locked<copies<&Copies::handOver, &HandOver::seal>>},
-      {"sealLagging", locked<copies<&Copies::handOver, &HandOver::sealLagging>>},
       {"unseal", locked<copies<&Copies::handOver, &HandOver::unseal>>},
       {"give", locked<copies<&Copies::handOver, &HandOver::give>>},
       {"settle", locked<copies<&Copies::handOver, &HandOver::settle>>},

@@ -72,6 +72,10 @@ napi_value stream(const Call& call, WorkerBox& box) {
                       fields.at("isPaced").boolean(&order.isPaced) && fields.at("isUrgent").boolean(&order.isUrgent) &&
                       fields.at("awaitsProbe").boolean(&order.awaitsProbe);
   if (!isRead) return nullptr;
+  napi_valuetype type = napi_undefined;
+  napi_typeof(env, fields.get("replicatedAfterMs"), &type);
+  if (type != napi_undefined && !fields.at("replicatedAfterMs").integer(0, SAFE_INTEGER_MAX, &order.replicatedAfterMs))
+    return nullptr;
   std::unique_lock<EngineLock> hold(box.lock());
   const uint32_t id = box.engine().streams().begin(connection, std::move(order));
   hold.unlock();

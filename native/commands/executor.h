@@ -46,9 +46,13 @@ class Executor final : private Verdicts {
     if (!isOne) leader_.countVotes(operation);
     if (operation->acksNeeded > 0) return runWithVotes(*operation, asker, out, result);
     *result = worker_.execute(*operation, out);
-    if (worker_.written().linkCount > 0) leader_.send(worker_.written());
-    return true;
+    if (worker_.written().linkCount == 0) return true;
+    leader_.send(worker_.written());
+    return !leader_.throttle().isActive() || !holds(*operation, asker, worker_.written(), *result, out);
   }
+  int charge(const Asker& asker, uint16_t slot, const Written& written);
+  bool holds(const Operation& operation, const Asker& asker, const Written& written, const OperationResult& result,
+             const char* value);
   bool runShared(Operation* operation, const Asker& asker, char* out, OperationResult* result);
   protocol::Status noteChanges(const std::vector<Change>& changes, uint8_t level, const Asker& asker,
                                std::vector<Note>* notes);

@@ -48,9 +48,9 @@ std::string CatchUp::forgottenSince(uint64_t ms) {
 
 // The slots are `sending` until declareSynced() or fail(). One worker at a time sends to a peer; slots that another
 // worker had begun to send become missed again.
-void CatchUp::begin(uint16_t node, std::string_view slots) {
+uint64_t CatchUp::begin(uint16_t node, std::string_view slots) {
   const uint32_t index = peers_.find(node);
-  if (index == NO_PEER) return;
+  if (index == NO_PEER) return SINCE_NOTHING;
   Peer& peer = view_.peers[index];
   if (peer.sendingOwner.load(std::memory_order_acquire) != locker_.word()) {
     peers_.unsendAll(index, locker_);
@@ -70,6 +70,10 @@ void CatchUp::begin(uint16_t node, std::string_view slots) {
     clearBits(&its.missed, bit);
   });
   peers_.settle(index);
+  uint64_t newestMs = nowMs(view_);
+  for (uint32_t i = 0; i < view_.geometry.segments; i++)
+    newestMs = std::max(newestMs, __atomic_load_n(&view_.segments[i].clock, __ATOMIC_RELAXED) >> 16);
+  return newestMs;
 }
 
 void CatchUp::fail(uint16_t node, std::string_view slots, uint64_t sinceMs) {

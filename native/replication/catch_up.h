@@ -15,7 +15,8 @@ class CatchUp {
   // The slots in which the node has missed writes, needs a full resync, or is in sync.
   PeerBits peerBits(uint16_t node);
   // Marks the missed ones of these slots as being sent by this worker.
-  void begin(uint16_t node, std::string_view slots);
+  // Returns a moment that no version so far is younger than.
+  uint64_t begin(uint16_t node, std::string_view slots);
   // Marks the slots as missed again, from `sinceMs` on. 0: they need a full resync.
   void fail(uint16_t node, std::string_view slots, uint64_t sinceMs);
   // The slots that have forgotten a version of this time or later.

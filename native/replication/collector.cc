@@ -26,6 +26,13 @@ void describeGone(const KeyPlace& place, const Version& version, Item* out) {
   out->expiresAt = version.time >> 16;
 }
 
+// The slot's floor goes ahead of its items, and makes the receiver drop those that are not above it.
+bool wasReplicated(const View& view, const Extract& wanted, const Version& version, uint16_t slot) {
+  const uint64_t ms = version.time >> 16;
+  return ms > wanted.replicatedAfterMs && ms < wanted.replicatedBeforeMs && version.node == view.nodeNumber &&
+         version.epoch == view.slots[slot].epoch && view.slots[slot].floor() < version;
+}
+
 }  // namespace
 
 Collected Collector::collect(const Extract& wanted, uint64_t cursor) {
@@ -108,6 +115,7 @@ uint64_t Collector::collectItems(const Extract& wanted, uint64_t from, Collected
     // 20).
     if (store_.isCleared(record) || store_.isHidden(record, place.slot)) return true;
     if (wanted.isHotOnly && Learner::isNew(record.head()->heat)) return true;
+    if (wasReplicated(view_, wanted, record.version(), place.slot)) return true;
     Item item;
     store_.readItem(record, place, &item);
     if (record.isExpired(store_.cachedNowMs())) {

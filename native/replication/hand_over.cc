@@ -54,7 +54,7 @@ bool HandOver::isEverybodySynced(uint16_t slot) const {
   return true;
 }
 
-std::string HandOver::sealSome(uint16_t goal, std::string_view slots, uint32_t slotsMax, bool mayLag) {
+std::string HandOver::seal(uint16_t goal, std::string_view slots, uint32_t slotsMax) {
   std::string sealed = noSlots(view_);
   uint32_t count = 0;
   changeSlots(view_, locker_, slots, [&](uint16_t slot) {
@@ -63,8 +63,7 @@ std::string HandOver::sealSome(uint16_t goal, std::string_view slots, uint32_t s
     const bool isOpen = moment.state == SlotState::PRIMARY && (moment.flags & BUSY_FLAGS) == 0;
     const ReplicaSet& replicaSet = view_.replicaSet(slot);
     const bool isStaying = goal == view_.nodeNumber && (replicaSet.replicas[0].role & ReplicaMark::HOME) != 0;
-    if (!isOpen || !(isStaying || isGoal(replicaSet, view_.rankOfNode(replicaSet, goal))) ||
-        !(mayLag || isEverybodySynced(slot)))
+    if (!isOpen || !(isStaying || isGoal(replicaSet, view_.rankOfNode(replicaSet, goal))) || !isEverybodySynced(slot))
       return;
     changeFlags(view_, slot, 0, SlotFlag::SEALED);
     addSlot(&sealed, slot);

@@ -46,11 +46,7 @@ class HandOver {
 
   // Stops writes to at most `slotsMax` slots whose replicas are all in sync, and returns them. `goal` is the target's
   // node number, or this node's for slots that are to be settled.
-  std::string seal(uint16_t goal, std::string_view slots, uint32_t slotsMax = protocol::SLOTS) {
-    return sealSome(goal, slots, slotsMax, false);
-  }
-  // The same for all of the slots, whatever replicas lack: on a full link they catch up only when writes stop.
-  std::string sealLagging(uint16_t goal, std::string_view slots) { return sealSome(goal, slots, UINT32_MAX, true); }
+  std::string seal(uint16_t goal, std::string_view slots, uint32_t slotsMax = protocol::SLOTS);
   // Lets the slots take writes again. `isGivenToo`: also given ones, because the target has refused them.
   void unseal(std::string_view slots, bool isGivenToo);
   // Unseals slots whose worker hangs or has died.
@@ -80,7 +76,6 @@ class HandOver {
  private:
   uint8_t heirsAfterGiving(uint16_t slot) const;
   bool isEverybodySynced(uint16_t slot) const;
-  std::string sealSome(uint16_t goal, std::string_view slots, uint32_t slotsMax, bool mayLag);
   std::string endSeal(std::string_view slots, uint8_t cleared, uint8_t set);
   void noteOpen(uint16_t slot);
   void lead(uint16_t slot, const SlotMoment& before, uint32_t rank);

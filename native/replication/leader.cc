@@ -14,6 +14,9 @@ using protocol::Opcode;
 using protocol::Status;
 namespace Flag = protocol::RequestFlag;
 
+// Uses are dropped on a link with a longer queue, since slowing its writers would not bound them.
+constexpr uint64_t USES_QUEUE_MS_MAX = 250;
+
 Status statusOf(const Reply& reply) { return static_cast<Status>(reply.status); }
 
 }  // namespace
@@ -52,6 +55,7 @@ void Leader::linkDown(int32_t connection) {
   if (found == nullptr) return;
   const std::unique_ptr<Link> link = std::move(links_[static_cast<size_t>(found->handle())]);
   copies_.links.close(link->handle());
+  throttle_.forget(*link);
   for (const OwnRequest& own : link->own()) replies_.push_back({connection, own.id, LinkReply::LOST, "", ""});
   for (const UnderWay& request : link->queue()) vote(link->handle(), request.ticket, false);
 }
@@ -61,14 +65,18 @@ uint32_t Leader::beginOwn(int32_t connection, size_t bytes, uint32_t handOverEpo
   if (link == nullptr || !link->mayBeginOwn()) return 0;
   tellMarks(*link);
   const uint32_t id = link->takeId();
-  link->beganOwn({id, static_cast<uint32_t>(bytes), handOverEpoch});
+  link->beganOwn({id, static_cast<uint32_t>(bytes), handOverEpoch, link->outstandingBytes() == 0});
   weigh(*link);
   return id;
 }
 
-void Leader::endOwn(int32_t connection, uint32_t id) {
+void Leader::endOwn(int32_t connection, uint32_t id, uint64_t roundTripMs) {
   Link* link = linkOf(connection);
-  if (link != nullptr && link->endOwn(id)) weigh(*link);
+  const std::optional<OwnRequest> request = link == nullptr ? std::nullopt : link->endOwn(id);
+  if (!request) return;
+  link->measure(roundTripMs, request->wasAlone, nowMs_);
+  weigh(*link);
+  sendWanted(*link);
 }
 
 uint32_t Leader::takeEpochAhead() {
@@ -109,6 +117,8 @@ bool Leader::hear(int32_t connection, const Reply& reply) {
     weigh(*link);
     return true;
   }
+  if (!copies_.links.canSend(static_cast<uint32_t>(link->handle()))) link->noteOverflow();
+  const size_t queuedBefore = link->queuedBytes();
   // One OK acknowledges all writes up to the one it names. Any other response is for the oldest request alone.
   uint32_t tookEffect = 0;
   std::optional<UnderWay> request = link->end(reply.id);
@@ -125,6 +135,9 @@ bool Leader::hear(int32_t connection, const Reply& reply) {
     if (request) vote(link->handle(), request->ticket, false);
     return false;
   }
+  const uint64_t queueMs = link->measure(static_cast<uint32_t>(nowMs_) - request->sentAtMs, request->wasAlone, nowMs_);
+  link->wanted().heard(reply.id, queueMs, nowMs_);
+  throttle_.heard(*link, reply.id, queuedBefore - link->queuedBytes());
   switch (request->kind) {
     case UnderWay::Kind::REPLICATE:
       hearWrite(*link, *request, reply);
@@ -133,7 +146,7 @@ bool Leader::hear(int32_t connection, const Reply& reply) {
       hearQuery(*link, *request, reply);
       break;
     case UnderWay::Kind::USED:
-      sendMissing(*link, reply.value);
+      noteWanted(*link, reply.value);
       break;
     case UnderWay::Kind::CLEAR_ROUND:
       hearRound(*request, reply);
@@ -142,6 +155,7 @@ bool Leader::hear(int32_t connection, const Reply& reply) {
       break;
   }
   weigh(*link);
+  sendWanted(*link);
   return true;
 }
 
@@ -282,7 +296,11 @@ void Leader::sendUses() {
   for (const Use& use : store_.uses()) {
     uint8_t links[REPLICAS_MAX];
     const uint32_t count = copies_.slots.leads(use.slot) ? copies_.links.votersUp(use.slot, links) : 0;
-    for (uint32_t i = 0; i < count; i++) appendUse(&links_[links[i]]->uses(), use);
+    for (uint32_t i = 0; i < count; i++) {
+      Link& link = *links_[links[i]];
+      if (link.meter().isStanding(nowMs_) && link.queuedBytes() > link.meter().bytesFor(USES_QUEUE_MS_MAX)) continue;
+      appendUse(&link.uses(), use);
+    }
   }
   store_.uses().clear();
   for (const std::unique_ptr<Link>& link : links_) {
@@ -294,11 +312,28 @@ void Leader::sendUses() {
 }
 
 // The replica lacks items that clients use: it had too little room, or judged them too early.
-void Leader::sendMissing(Link& link, std::string_view uses) {
-  Use use;
+void Leader::noteWanted(Link& link, std::string_view uses) {
+  for (Use use; decodeUse(&uses, &use);) {
+    if (copies_.links.keepsCopy(use.slot, link.handle())) link.wanted().add(use);
+  }
+}
+
+// Half of the ring stays free for writes.
+void Leader::sendWanted(Link& link) {
+  WantedItems& wanted = link.wanted();
+  if (!wanted.isDue(nowMs_) || link.meter().isStanding(nowMs_)) return;
   Written written;
-  while (decodeUse(&uses, &use)) {
-    if (collector_.describe({use.hash, use.slot}, link.handle(), &written)) sendTo(link, written, NO_TICKET);
+  size_t bytes = 0;
+  while (copies_.links.room(link.handle()) > link.queue().size()) {
+    const std::optional<Use> use = wanted.take(bytes);
+    if (!use) return;
+    // One that is gone counts too, so that a round is short.
+    bytes += sizeof(Use);
+    if (!copies_.links.keepsCopy(use->slot, link.handle())) continue;
+    if (!collector_.describe({use->hash, use->slot}, link.handle(), &written)) continue;
+    sendTo(link, written, NO_TICKET);
+    bytes += link.queue().back().bytes;
+    wanted.sent(link.queue().back().id, bytes);
   }
 }
 
@@ -479,8 +514,9 @@ void Leader::fail(const Pending& pending) {
 }
 
 void Leader::look(uint64_t nowNs) {
+  const uint64_t nowMs = nowMs_ = nowNs / 1'000'000;
   if (!store_.uses().empty()) sendUses();
-  const uint64_t nowMs = nowNs / 1'000'000;
+  throttle_.look(nowMs);
   if (epoch_ != copies_.slots.installedEpoch()) {
     epoch_ = copies_.slots.installedEpoch();
     epochAtMs_ = askAgainAtMs_ = nowMs;

@@ -18,7 +18,6 @@
 // and no frame: requests go to a LinkOutlet, and the ends of pending requests to Verdicts.
 #pragma once
 
-#include <array>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -30,6 +29,7 @@
 #include "isolation.h"
 #include "link.h"
 #include "pending.h"
+#include "throttle.h"
 
 namespace henge {
 
@@ -76,8 +76,12 @@ class Leader {
   // Notes a request of JavaScript, which the caller sends with the returned id. 0: there is no link, or it has too many
   // under way.
   uint32_t beginOwn(int32_t connection, size_t bytes, uint32_t handOverEpoch);
-  // Ends such a request, whose response the caller has taken itself.
-  void endOwn(int32_t connection, uint32_t id);
+  // Ends such a request, whose response the caller has taken itself after this time.
+  void endOwn(int32_t connection, uint32_t id, uint64_t roundTripMs);
+  uint64_t shortestRoundTripMs(int32_t connection) {
+    const Link* link = linkOf(connection);
+    return link == nullptr ? 0 : link->shortestMs();
+  }
   size_t outstandingBytes(int32_t connection) {
     const Link* link = linkOf(connection);
     return link == nullptr ? 0 : link->outstandingBytes();
@@ -94,6 +98,8 @@ class Leader {
   // Fills in the level of a prepared operation, and the acknowledgements of other nodes that it needs.
   void countVotes(Operation* operation) const;
   Isolation& isolation() { return isolation_; }
+  Throttle& throttle() { return throttle_; }
+  const Throttle& throttle() const { return throttle_; }
   bool hasRoomFor(int32_t connection, size_t requests = 1, size_t bytes = 0) const {
     return pendings_.hasRoomFor(connection, requests, bytes);
   }
@@ -102,7 +108,7 @@ class Leader {
   bool crowdsLinks(int32_t connection, uint16_t slot, uint32_t acksNeeded) const;
   size_t waitingOf(int32_t connection) const { return pendings_.shareOf(connection).requests; }
   // The number of requests that were run and wait for other nodes.
-  size_t waiting() const { return pendings_.size(); }
+  size_t waiting() const { return pendings_.size() + throttle_.held(); }
   // Sends a write to the replicas, and keeps the request until enough of them have it.
   void write(Pending pending, const Written& written);
   // Keeps a write that has changed nothing, until enough replicas have the version in its response, or a newer one.
@@ -127,7 +133,8 @@ class Leader {
   Link* linkOf(int32_t connection);
   void hearWrite(Link& link, const UnderWay& request, const Reply& reply);
   void hearQuery(Link& link, const UnderWay& request, const Reply& reply);
-  void sendMissing(Link& link, std::string_view uses);
+  void noteWanted(Link& link, std::string_view uses);
+  void sendWanted(Link& link);
   uint64_t openWrite(Pending pending);
   void askVoters(Pending* pending);
   bool ask(Link& link, const Pending& pending);
@@ -165,7 +172,9 @@ class Leader {
   LinkOutlet& outlet_;
   Verdicts& verdicts_;
   Isolation isolation_{store_.view(), clearing_};
-  std::array<std::unique_ptr<Link>, PEERS_MAX> links_;  // by the link's handle
+  Throttle::Links links_;  // by the link's handle
+  Throttle throttle_{store_.view(), copies_, links_, [this](const Pending& held) { verdicts_.confirmed(held); }};
+  uint64_t nowMs_ = 0;  // of the last look()
   std::vector<LinkReply> replies_;
   PendingTable pendings_;
   bool mustAskOthers_ = false;  // a pending write may have been sent to too few replicas
@@ -179,7 +188,8 @@ class Leader {
 template <typename Send>
 void Leader::begin(Link& link, uint64_t ticket, UnderWay::Kind kind, Send send) {
   const uint32_t id = link.takeId();
-  link.began({id, static_cast<uint32_t>(send(id)), ticket, kind});
+  const bool isAlone = link.outstandingBytes() == 0;
+  link.began({id, static_cast<uint32_t>(send(id)), ticket, kind, isAlone, static_cast<uint32_t>(nowMs_)});
   weigh(link);
 }
 

@@ -11,10 +11,13 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "../store/replication.h"
 #include "clearing.h"
+#include "queue_meter.h"
+#include "wanted_items.h"
 
 namespace henge {
 
@@ -66,6 +69,7 @@ struct OwnRequest {
   uint32_t id;
   uint32_t bytes;
   uint32_t handOverEpoch;  // of a HANDOVER: the epoch in which it gives slots away; 0: another request
+  bool wasAlone;           // nothing else was under way when it was sent
 };
 
 struct UnderWay {
@@ -74,6 +78,8 @@ struct UnderWay {
   uint32_t bytes;
   uint64_t ticket;  // of the client's request that waits for the response (pending.h); 0: none
   Kind kind;
+  bool wasAlone;
+  uint32_t sentAtMs;  // wraps around
 };
 
 class Link {
@@ -100,6 +106,7 @@ class Link {
   }
   void began(const UnderWay& request) {
     queue_.push_back(request);
+    queuedBytes_ += request.bytes;
     outstandingBytes_ += request.bytes;
   }
   void beganOwn(const OwnRequest& request) {
@@ -107,6 +114,8 @@ class Link {
     outstandingBytes_ += request.bytes;
   }
   size_t outstandingBytes() const { return outstandingBytes_; }
+  // Those of writes and queries.
+  size_t queuedBytes() const { return queuedBytes_; }
   bool mayBeginOwn() const { return own_.size() < OWN_REQUESTS_MAX; }
 
   // Takes JavaScript's request with this id off the list, if there is one.
@@ -115,6 +124,7 @@ class Link {
     if (found == own_.end()) return std::nullopt;
     const OwnRequest request = *found;
     outstandingBytes_ -= request.bytes;
+    meter_.addDelivered(request.bytes);
     own_.erase(found);
     return request;
   }
@@ -125,6 +135,8 @@ class Link {
     const UnderWay oldest = queue_.front();
     queue_.pop_front();
     outstandingBytes_ -= oldest.bytes;
+    queuedBytes_ -= oldest.bytes;
+    meter_.addDelivered(oldest.bytes);
     return oldest;
   }
 
@@ -134,11 +146,31 @@ class Link {
 
   // Uses of items that the next frame tells the node.
   std::string& uses() { return uses_; }
+  WantedItems& wanted() { return wanted_; }
+
+  QueueMeter& meter() { return meter_; }
+  const QueueMeter& meter() const { return meter_; }
+  // Returns how much longer the round trip is than the link's shortest, which is the time in queues of any sender.
+  uint64_t measure(uint64_t roundTripMs, bool wasAlone, uint64_t nowMs) {
+    meter_.measure(roundTripMs, wasAlone, nowMs);
+    shortestMs_ = std::min(shortestMs_, roundTripMs);
+    if (roundTripMs < shortestMs_ + CLEAR_MS) clearAtMs_ = nowMs;
+    return roundTripMs - shortestMs_;
+  }
+  uint64_t shortestMs() const { return shortestMs_; }
+  // Whether one of the last two heartbeats, or a request since, has met no queue.
+  bool isClear(uint64_t nowMs) const { return nowMs < clearAtMs_ + CLEAR_FOR_MS && !meter_.isStanding(nowMs); }
+  // A response has found the link so full that writes were missed.
+  void noteOverflow() { hasOverflowed_ = true; }
+  bool takeOverflow() { return std::exchange(hasOverflowed_, false); }
 
   // Whether the link is full. One that `wasFull` stays full until half of its budget is free, so that it does not flap.
   bool isFull(bool wasFull) const { return outstandingBytes_ >= OUTSTANDING_BYTES_MAX / (wasFull ? 2 : 1); }
 
  private:
+  static constexpr uint64_t CLEAR_MS = 8;
+  static constexpr uint64_t CLEAR_FOR_MS = 1'200;
+
   const int32_t connection_;
   const uint16_t node_;
   const int handle_;
@@ -146,6 +178,12 @@ class Link {
   MarksTold marksTold_;
   uint32_t lastId_ = 0;
   size_t outstandingBytes_ = 0;
+  size_t queuedBytes_ = 0;
+  QueueMeter meter_;
+  uint64_t shortestMs_ = UINT32_MAX;
+  uint64_t clearAtMs_ = 0;
+  bool hasOverflowed_ = false;
+  WantedItems wanted_;
   std::deque<UnderWay> queue_;
   std::vector<OwnRequest> own_;
   std::string uses_;

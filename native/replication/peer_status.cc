@@ -108,6 +108,11 @@ PeerNews PeerStatus::news(uint16_t node) const {
 // The workers' clocks are read before the rings. A worker that begins its next time slice in between has put all writes
 // of the last one into a ring by then.
 uint64_t PeerStatus::watermarkMs(uint16_t node) const {
+  const uint64_t stampedMs = stampedBeforeMs();
+  return std::min(stampedMs, owedSinceMs(node));
+}
+
+uint64_t PeerStatus::stampedBeforeMs() const {
   uint64_t lowest = nowMs(view_);
   for (uint32_t i = 1; i < WORKER_INDEXES_MAX; i++) {
     const WorkerInfo& worker = view_.workers[i];
@@ -115,7 +120,7 @@ uint64_t PeerStatus::watermarkMs(uint16_t node) const {
     const uint64_t ms = worker.stampMs.load(std::memory_order_acquire);
     if (ms < lowest) lowest = ms;
   }
-  return std::min(lowest, owedSinceMs(node));
+  return lowest;
 }
 
 // Installing an epoch takes every segment's lock, so every write of earlier epochs is in a ring or marked as missed.

@@ -40,6 +40,8 @@ class PeerStatus {
   // The time up to which `node` has every write of the slots that this node leads (docs/internals/replication.md, rule
   // 12). Only slots in which the node may consider itself in sync count. Node 0: every node.
   uint64_t watermarkMs(uint16_t node = 0) const;
+  // No worker will stamp a write before this moment.
+  uint64_t stampedBeforeMs() const;
   // Whether a node has every write that this node made in earlier epochs, in the same slots
   // (docs/internals/replication.md, rule 12). Heartbeats carry the result.
   bool hasAllBefore(uint16_t node) const;

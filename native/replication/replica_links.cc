@@ -81,6 +81,14 @@ bool ReplicaLinks::hasVote(uint16_t slot, uint32_t peer) const {
   return rank >= 0 && isVoter(view_, slot, view_.replicaSet(slot).replicas[rank].role);
 }
 
+bool ReplicaLinks::keepsCopy(uint16_t slot, int link) const {
+  const auto peer = static_cast<uint32_t>(link);
+  const int rank = slot < view_.slotCount() ? peers_.rankOf(slot, peer) : -1;
+  if (rank < 0) return false;
+  return roleOf(view_.replicaSet(slot).replicas[rank].role) != ReplicaRole::STAND_IN ||
+         (__atomic_load_n(&peers_.slotsOf(slot, peer).synced, __ATOMIC_RELAXED) & peers_.bitOf(slot)) != 0;
+}
+
 uint32_t ReplicaLinks::votersUp(uint16_t slot, uint8_t* links) const {
   uint32_t count = 0;
   eachPeer(view_.replicaSet(slot), [&](uint32_t peer, const Replica& replica) {

@@ -39,6 +39,8 @@ class ReplicaLinks {
   uint32_t votersUp(uint16_t slot, uint8_t* links) const;
   // Whether the node's acknowledgement counts for this slot now.
   bool hasVote(uint16_t slot, uint32_t peer) const;
+  // Whether the node is to have the slot's older items too. A stand-in is not, unless it has been filled.
+  bool keepsCopy(uint16_t slot, int link) const;
 
   // The next three need the lock of the slot's segment.
 

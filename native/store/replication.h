@@ -128,6 +128,9 @@ struct Extract {
   uint64_t sinceMs = 0;  // only versions of this moment or later
   size_t bytesMax = 0;   // of all records together; a single record may be larger
   bool isHotOnly = false;  // only items in use; neither ghosts nor floors
+  // The receiver has acknowledged this node's writes between these moments, or is known to have missed them.
+  uint64_t replicatedAfterMs = UINT64_MAX;
+  uint64_t replicatedBeforeMs = 0;
 };
 
 struct Collected {

@@ -78,6 +78,7 @@ export const TIERS = {
       '--start 431 --seeds 10',
       '--regions --start 69 --seeds 2',
       '--restarts --seeds 24',
+      '--overload --seeds 8',
       '--order --start 12 --seeds 7',
     ),
   },

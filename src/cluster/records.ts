@@ -124,6 +124,8 @@ export const EpochRecord = z.object({
   nextDemoted: Names.optional(),
   /** Demoted members that are in `returning` only so that stand-ins acknowledge writes beside them. */
   bypassed: Names.optional(),
+  /** A change of members waits until they have caught up. */
+  isBypassEnding: z.boolean().optional(),
   /** The replication factor. Missing: it was never changed, and is that of the ConfigRecord. */
   rf: Factor.optional(),
   /** The factor after the change, one more or one less. `next` is set too (control/factor.ts). */
@@ -187,6 +189,8 @@ const Vitals = z.object({
   workers: z.number(),
   /** For a stand-in's items. `tight`: they would make it begin to evict. `none`: its protected share is nearly full. */
   room: z.enum(['enough', 'tight', 'evicting', 'none']),
+  /** It slows writers down, which keeps the backlog of a full link short. */
+  isThrottling: z.boolean().exactOptional(),
 });
 export type Vitals = Readonly<z.infer<typeof Vitals>>;
 
@@ -324,6 +328,8 @@ export const TopologyView = z.object({
   isSwap: z.boolean().exactOptional(),
   /** It does so because a demotion begins or ends. */
   isDemotion: z.boolean().exactOptional(),
+  /** A change of members waits until the bypassed members have caught up. */
+  isBypassEnding: z.boolean().exactOptional(),
   table: SlotTableRecord,
   /** Slot table of `next`. */
   nextTable: SlotTableRecord.exactOptional(),
@@ -394,6 +400,7 @@ export function topologyView(
     ...(current.leaders !== undefined && { leaders: current.leaders }),
     ...(current.nextLeaders !== undefined && { isSwap: true }),
     ...(current.nextDemoted !== undefined && { isSwap: true, isDemotion: true }),
+    ...(current.isBypassEnding === true && { isBypassEnding: true }),
     table: topology.table,
     ...(topology.nextTable && { nextTable: topology.nextTable }),
     ...(topology.absences && { absences: absencesOf(topology.absences, current, memberRecords) }),

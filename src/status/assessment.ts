@@ -268,7 +268,9 @@ export function cutLinksOf(topology: AssessedTopology, observed: Observations): 
 
 function linkFindings({ named, unnamed, slots: slotsInAll }: Links, mayStop: boolean): ClusterFinding[] {
   // Without replicas, or while some are absent or behind, a node may have the last copy of its items.
-  const otherwise = mayStop ? ', or stop one of the two, whose slots then fail over' : '';
+  const otherwise = mayStop
+    ? ', or stop one of the two, whose slots then fail over without the writes that the other lacks'
+    : '';
   const remedy = `Mend the network between them${otherwise}.`;
   const findings = named.map(({ nodes, isBothWays, slots, noQuorumSlots }): ClusterFinding => {
     const [from, to] = nodes;

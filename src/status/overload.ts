@@ -123,7 +123,7 @@ export function overloadFindings(members: readonly Member[]): OverloadFinding[] 
   if (resources.length === 0) return [];
   const parts = resources.map((resource) => {
     const names = short(resource).map(({ name, stats }) =>
-      resource === 'replication' && stats?.overload?.copy ? `${name} to ${stats.overload.copy}` : name,
+      resource === 'replication' && stats?.overload?.copy ? `${name} (to ${stats.overload.copy})` : name,
     );
     return WORDS[resource][0](names.join(', '));
   });

@@ -327,9 +327,10 @@ export interface NativeWorker
   countItems(groups: Uint8Array, first: number, end: number, stride: number): Buffer;
   /**
    * Notes that the writes that a peer missed in these slots are about to be sent: clears missed and whole. If this
-   * worker dies before it reports how that ended, they are missed again.
+   * worker dies before it reports how that ended, they are missed again. Younger versions than the returned moment
+   * are written later.
    */
-  beginCatchUp(nodeNumber: number, slots: SlotBits): void;
+  beginCatchUp(nodeNumber: number, slots: SlotBits): number;
   /** The catch-up of these slots could not be finished: the peer misses writes again, from `sinceMs` on. */
   failCatchUp(nodeNumber: number, slots: SlotBits, sinceMs: number): void;
   /** The slots that have forgotten a version of this time or later. */
@@ -358,8 +359,8 @@ export interface NativeWorker
    * node leads, and whose copies are in sync as far as they must be, are sealed. Returns them.
    */
   seal(goal: number, slots: SlotBits, slotsMax: number): SlotBits;
-  /** The same for all of these slots, also if their copies have fallen behind or are still being filled. */
-  sealLagging(goal: number, slots: SlotBits): SlotBits;
+  /** Sets when the node's copies slow down the writers that outrun them: bits of `Throttling`. */
+  setThrottling(nodeNumber: number, bits: number): void;
   /** Lets sealed slots take writes again. `isGivenToo`: given ones too, because the goal did not take them. */
   unseal(slots: SlotBits, isGivenToo: boolean): void;
   /** Gives away the sealed slots that have no write in flight: from now on the goal may take them. Returns them. */

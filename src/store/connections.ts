@@ -70,6 +70,8 @@ export interface ConnectionCounts {
   readonly forwardsInDoubt: number;
   /** Requests at `quorum` or `all` that were refused because too few copies could have confirmed them. */
   readonly tooFewCopies: number;
+  /** Writes that outran a copy, and were slowed to its pace. */
+  readonly slowedWrites: number;
   readonly accepted: number;
   /** Closed because there were too many, or because they did not read. */
   readonly refused: number;

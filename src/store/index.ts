@@ -12,5 +12,6 @@ export type { ArenaQuota } from './quotas.js';
 export * from './refused-commands.js';
 export * from './slots.js';
 export * from './streams.js';
+export { Throttling } from './throttling.js';
 export * from './tls.js';
 export * from './usage.js';

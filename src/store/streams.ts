@@ -38,6 +38,8 @@ export interface StreamOrder extends StreamSpeed {
   readonly portions: readonly Portion[];
   /** Send only the items that have hits. */
   readonly isHotOnly: boolean;
+  /** From `beginCatchUp`. Whole slots go without the items that the node has acknowledged as writes since then. */
+  readonly replicatedAfterMs?: number | undefined;
   /** Send no batch before the probe has its response. */
   readonly awaitsProbe: boolean;
   readonly from: WalkPosition;

@@ -1,6 +1,8 @@
 /** Planted bugs: the simulator must catch each of them within its first seeds. */
 import { orderPlotOf } from './order/plots.js';
 import { simulateOrder } from './order/run.js';
+import { overloadPlotOf } from './overload/plots.js';
+import { simulateOverload } from './overload/run.js';
 import { simulateRedisFailover } from './redis-failover.js';
 import { simulateRedisWrites } from './redis-writes.js';
 import { simulateRegions } from './regions/run.js';
@@ -120,6 +122,7 @@ function simulateBug(mutation: Mutation, seed: number): Promise<Pick<RunResult, 
   if (MUTATIONS[mutation].startsWith('Redis reads:')) return simulateRedisFailover(seed, mutations);
   if (MUTATIONS[mutation].startsWith('Redis writes:')) return simulateRedisWrites(seed, mutations);
   if (MUTATIONS[mutation].startsWith('order:')) return simulateOrder(orderPlotOf(seed), mutations);
+  if (mutation === 'noThrottle') return simulateOverload(overloadPlotOf(seed, { load: 'batch jobs' }), mutations);
   if (mutation in PLOT_OF) return simulateSlow(plotOf(seed, PLOT_OF[mutation]), mutations);
   if (MUTATIONS[mutation].startsWith('restarts:')) return simulateRestarts(seed, mutations);
   if (MUTATIONS[mutation].startsWith('returns:')) return simulateReturns(returnsPlotOf(seed), mutations);

@@ -25,6 +25,7 @@ npm run simulate -- --regions ...           seeds with several regions; prints h
 npm run simulate -- --restarts ...          orders of stops and starts; the seeds 1 to ${ENUMERATED} enumerate them
 npm run simulate -- --returns ...           only seeds in which nodes return: given up, or with the newest writes
 npm run simulate -- --slow ...              only seeds with slow or demoted nodes
+npm run simulate -- --overload ...          seeds whose clients offer more than the links carry
 npm run simulate -- --order ...             only seeds whose clients do not await their calls
 npm run simulate -- --awaited ...           the seeds of --order with each call awaited, to test their checker
 npm run simulate -- --forwarding ...        only seeds with forwarding and Redis clients: every fifth
@@ -134,6 +135,7 @@ const { values, positionals } = parseCommandLine(USAGE, {
   restarts: { type: 'boolean', default: false },
   returns: { type: 'boolean', default: false },
   slow: { type: 'boolean', default: false },
+  overload: { type: 'boolean', default: false },
   order: { type: 'boolean', default: false },
   awaited: { type: 'boolean', default: false },
   forwarding: { type: 'boolean', default: false },
@@ -141,8 +143,9 @@ const { values, positionals } = parseCommandLine(USAGE, {
   jobs: { type: 'string', default: String(availableParallelism()) },
 });
 const kind =
-  (['regions', 'tags', 'restarts', 'returns', 'slow', 'awaited', 'order'] as const).find((name) => values[name]) ??
-  'usual';
+  (['regions', 'tags', 'restarts', 'returns', 'slow', 'overload', 'awaited', 'order'] as const).find(
+    (name) => values[name],
+  ) ?? 'usual';
 process.exitCode = (await main()) ? 0 : 1;
 
 async function main(): Promise<boolean> {
@@ -182,6 +185,7 @@ async function main(): Promise<boolean> {
       restarts: RESTART_STATES,
       returns: RETURN_STATES,
       slow: SLOW_STATES,
+      overload: ['a member has joined', 'a member has left', 'a node stopped as planned'],
       order: ORDER_STATES,
       awaited: ORDER_STATES,
     }[kind];

@@ -24,6 +24,8 @@
 import { EVICTIONS_SEEDS, simulateEvictions } from './evictions.js';
 import { orderPlotOf, STORY_NAMES } from './order/plots.js';
 import { simulateOrder } from './order/run.js';
+import { OVERLOAD_SCENES } from './overload/plots.js';
+import { simulateOverload } from './overload/run.js';
 import { REDIS_FAILOVER_SEEDS, simulateRedisFailover } from './redis-failover.js';
 import { REDIS_WRITES_SEEDS, simulateRedisWrites } from './redis-writes.js';
 import { simulateRestarts } from './restarts/run.js';
@@ -151,6 +153,7 @@ export const SCENES: ReadonlyMap<string, Scene> = new Map([
     `firewall: seed ${seed}`,
     () => simulate(firewallWorldOf(seed)),
   ]),
+  ...OVERLOAD_SCENES.map(([name, plot]): [string, Scene] => [name, () => simulateOverload(plot)]),
   ...SLOW_SCENES.map(([name, plot]): [string, Scene] => [name, () => simulateSlow(plot)]),
   ...Object.entries(WORLDS)
     // A cluster with a member of an older release demotes nobody.

@@ -9,6 +9,8 @@ import { firstProblem } from './bugs.js';
 import type { TagCounts } from './check/tag-faults.js';
 import { orderPlotOf } from './order/plots.js';
 import { simulateOrder } from './order/run.js';
+import { overloadPlotOf } from './overload/plots.js';
+import { simulateOverload } from './overload/run.js';
 import { simulateRegions } from './regions/run.js';
 import { regionsWorldOf } from './regions/worlds.js';
 import { simulateRestarts } from './restarts/run.js';
@@ -25,7 +27,7 @@ import { isOrderSeed, isReturnSeed, isSlowSeed, perhapsWithTwoNodes, seedWorldOf
 export interface SeedTask {
   readonly seed: number;
   readonly notes: number;
-  readonly kind: 'usual' | 'tags' | 'regions' | 'restarts' | 'returns' | 'slow' | 'order' | 'awaited';
+  readonly kind: 'usual' | 'tags' | 'regions' | 'restarts' | 'returns' | 'slow' | 'overload' | 'order' | 'awaited';
 }
 
 export type Task = SeedTask | { readonly scene: string } | { readonly mutation: Mutation };
@@ -65,6 +67,7 @@ function simulateSeed(seed: number, kind: SeedTask['kind']): Promise<RunResult> 
   if (kind === 'returns' || (kind === 'usual' && isReturnSeed(seed))) return simulateReturns(returnsPlotOf(seed));
   if (kind === 'order' || (kind === 'usual' && isOrderSeed(seed))) return simulateOrder(orderPlotOf(seed));
   if (kind === 'awaited') return simulateOrder(orderPlotOf(seed, { isAwaited: true }));
+  if (kind === 'overload') return simulateOverload(overloadPlotOf(seed));
   if (kind === 'regions') return simulateRegions(regionsWorldOf(seed));
   if (kind === 'slow' || (kind === 'usual' && isSlowSeed(seed))) {
     const isUsual = new Random(seed ^ 0xde30).chance(DEMOTIONS_SHARE);

@@ -125,6 +125,7 @@ export class CopyWorker {
       self: { number: member.number, incarnation: arena.incarnation },
       onPartition: world.onPartition,
       rebalanceBytesPerSecond: 0,
+      throttlesWrites: true,
       native: this.native,
       dropDelayMs: DROP_DELAY_MS,
       arena: {

@@ -90,6 +90,14 @@ export const EXCUSES = {
     passes: 'a failed call that needs a node whose round trip is over a third of the deadline',
     sentence: 'a call that needs the slow node fails if three of its round trips do not fit into the deadline.',
   },
+  heavyWriter: {
+    passes: 'a failed call of a heavy writer, whose leader slows it to the pace of a capped node',
+    sentence: 'Its calls to that leader can then miss their deadline.',
+  },
+  pendingDemotion: {
+    passes: 'an overload that is not steady in its first 15 s, or while a demotion moves it',
+    sentence: 'A copy that alone is slow gets 15 s to be demoted first.',
+  },
   laggingCopy: {
     passes: 'a failed call after a fault of its leader, while a copy is that slow',
     sentence: 'If the leader of a lagging copy dies, calls wait until that copy has caught up.',

@@ -70,6 +70,7 @@ struct ConnectionCounts {
   uint64_t forwarded = 0;     // requests and tasks sent to other nodes
   uint64_t forwardsInDoubt = 0;
   uint64_t tooFewCopies = 0;  // requests whose level could not be met
+  uint64_t slowedWrites = 0;  // that outran a copy (replication/throttle.h)
   size_t unsentBytes = 0;
   size_t heldBytes = 0;  // all memory of connections, with the unsent bytes
 };

@@ -160,6 +160,7 @@ ConnectionCounts Engine::counts() const {
   counts.redisWrites = session_.redis().writeCounts();
   counts.forwarded = session_.forwarder().sent();
   counts.forwardsInDoubt = session_.forwarder().inDoubt();
+  counts.slowedWrites = session_.leader().throttle().slowedWrites();
   counts.tooFewCopies = worker_.admission().tooFewCopies();
   return counts;
 }

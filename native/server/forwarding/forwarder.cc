@@ -14,6 +14,8 @@ using protocol::Status;
 namespace {
 
 constexpr size_t ENCODING_AT = 6;  // in a response
+// The length of a standing queue on the connection. The rest waits in the lanes, where light clients pass heavy ones.
+constexpr uint64_t AHEAD_QUEUE_MS = 100;
 
 // The bytes of a request, and of its response if that is like the client's recent ones.
 size_t bytesOf(const Awaited& awaited, const Connection& client) {
@@ -105,9 +107,25 @@ bool Forwarder::fetch(const redis::Origin& origin, uint16_t node, const Operatio
   return true;
 }
 
+bool Forwarder::hasRoom(const Way& way, uint64_t nowMs) {
+  if (way.aheadBytes >= AHEAD_BYTES_MAX) return false;
+  return !way.meter.isStanding(nowMs) || way.aheadBytes <= way.meter.bytesFor(AHEAD_QUEUE_MS);
+}
+
+// Requests begin in order. Earlier ones without a response wait for replicas, or are long tasks, and delay nobody.
+void Forwarder::passAhead(Way& way, uint32_t id, uint64_t nowMs) {
+  std::optional<Ahead> last;
+  for (; !way.ahead.empty() && static_cast<int32_t>(id - way.ahead.front().id) >= 0; way.ahead.pop_front()) {
+    last = way.ahead.front();
+    way.aheadBytes -= last->cost;
+    way.meter.addDelivered(last->cost);
+  }
+  if (last) way.meter.measure(nowMs - std::min(nowMs, last->sentAtMs), last->wasAlone, nowMs);
+}
+
 void Forwarder::submit(Way& way, Connection& client, const Awaited& awaited, std::string_view bytes, uint64_t nowMs) {
   const size_t cost = bytesOf(awaited, client);
-  if (way.lanes.isEmpty() && way.aheadBytes < AHEAD_BYTES_MAX) return send(way, awaited, bytes, cost, nowMs);
+  if (way.lanes.isEmpty() && hasRoom(way, nowMs)) return send(way, awaited, bytes, cost, nowMs);
   way.lanes.add({awaited, std::string(bytes), cost});
   way.bytes += awaited.bytes;
   client.forwarding.queuedBytes += sizeof(Queued) + awaited.bytes;
@@ -123,7 +141,7 @@ void Forwarder::send(Way& way, const Awaited& awaited, std::string_view bytes, s
     writer->order.note(static_cast<uint32_t>(awaited.ticket), false);
     writer->forwarding.relayedIds[static_cast<uint32_t>(awaited.ticket)] = id;
   }
-  way.ahead.push_back({id, std::max(cost, COST_MIN)});
+  way.ahead.push_back({id, std::max(cost, COST_MIN), nowMs, way.ahead.empty()});
   way.aheadBytes += way.ahead.back().cost;
   std::string* const outbox = outboxes_.of(way.connection);
   if (awaited.isBatch && !awaited.isFetch) return appendTasks(outbox, id, awaited.flags, bytes);
@@ -133,7 +151,7 @@ void Forwarder::send(Way& way, const Awaited& awaited, std::string_view bytes, s
 }
 
 void Forwarder::sendQueued(Way& way, uint64_t nowMs) {
-  while (!way.lanes.isEmpty() && way.aheadBytes < AHEAD_BYTES_MAX) {
+  while (!way.lanes.isEmpty() && hasRoom(way, nowMs)) {
     const Queued request = way.lanes.take();
     const Awaited& awaited = request.awaited;
     const size_t cost = bytesOf(awaited, unqueue(way, request));
@@ -186,9 +204,7 @@ bool Forwarder::hear(int32_t connection, const Reply& reply, std::string_view fr
   way->bytes -= awaited.bytes;
   if (awaited.isBatch && awaited.writes == 0) noteRoundTrip(*way, nowMs - std::min(nowMs, awaited.overdueMs), nowMs);
   const auto status = static_cast<Status>(reply.status);
-  // Requests begin in order. Earlier ones without a response wait for replicas, or are long tasks, and delay nobody.
-  for (; !way->ahead.empty() && static_cast<int32_t>(reply.id - way->ahead.front().id) >= 0; way->ahead.pop_front())
-    way->aheadBytes -= way->ahead.front().cost;
+  passAhead(*way, reply.id, nowMs);
   way->responseBytes = std::max(frame.size(), way->responseBytes - way->responseBytes / 16);
   Connection* client = connections_.find(awaited.client);
   if (client != nullptr)

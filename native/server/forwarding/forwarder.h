@@ -22,6 +22,7 @@
 #include "../../commands/redis/job.h"
 #include "../../commands/redis/long_task.h"
 #include "../../commands/routes.h"
+#include "../../replication/queue_meter.h"
 #include "../connections/outboxes.h"
 #include "lanes.h"
 #include "relayed_watches.h"
@@ -117,6 +118,8 @@ class Forwarder {
   struct Ahead {
     uint32_t id;
     size_t cost;
+    uint64_t sentAtMs;
+    bool wasAlone;
   };
   // When tasks have found no connection to a node.
   struct Missed {
@@ -136,12 +139,15 @@ class Forwarder {
     std::unordered_map<uint32_t, Awaited> awaited;
     std::deque<Ahead> ahead;  // requests after the last one that got a response
     size_t aheadBytes = 0;
+    QueueMeter meter;          // of the requests ahead
     size_t responseBytes = 0;  // the largest of the recent responses
     Lanes lanes;
     std::unique_ptr<RelayedWatches> watches;  // nullptr until a client watches
     uint32_t watchId = 0;                     // of the WATCH that is under way
   };
 
+  static bool hasRoom(const Way& way, uint64_t nowMs);
+  static void passAhead(Way& way, uint32_t id, uint64_t nowMs);
   static bool isWatched(const Way& way) { return way.watches != nullptr && way.watches->watchers().count() > 0; }
   // A linear search will do: there are as many ways as other nodes.
   template <typename Field>

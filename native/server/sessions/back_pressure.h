@@ -4,10 +4,14 @@
 // A pause also holds up the client's reads, which a replica that stands still must not do
 // (docs/internals/replication.md, rule 9). So a pause is short. After one that did not help, the client's further
 // requests for replicas are refused, until half have ended after all.
+//
+// It also keeps the connections whose writes the throttle has paused (replication/throttle.h).
 #pragma once
 
+#include <algorithm>
 #include <iterator>
 #include <unordered_map>
+#include <vector>
 
 #include "../../replication/leader.h"
 #include "../connections/connection.h"
@@ -38,10 +42,18 @@ class BackPressure {
     const auto found = pauses_.find(connection.number);
     return found != pauses_.end() && !found->second.isOver;
   }
-  bool isIdle() const { return pauses_.empty(); }
+  // Called before a write runs. True: it must wait until the connection is resumed.
+  bool throttles(const Connection& connection) {
+    if (!leader_.throttle().isActive() || !leader_.throttle().pauses(connection.number)) return false;
+    if (std::find(throttled_.begin(), throttled_.end(), connection.number) == throttled_.end())
+      throttled_.push_back(connection.number);
+    return true;
+  }
+  bool isIdle() const { return pauses_.empty() && throttled_.empty(); }
 
   // Resumes the connections whose pauses have ended.
   void release(uint64_t nowMs) {
+    if (!throttled_.empty()) releaseThrottled();
     for (auto next = pauses_.begin(); next != pauses_.end();) {
       auto& [number, pause] = *next;
       const bool hasHelped = leader_.waitingOf(number) <= pause.waitingMax;
@@ -60,9 +72,21 @@ class BackPressure {
     bool isOver;
   };
 
+  // The first one may take all room, so it goes last next time.
+  void releaseThrottled() {
+    const auto isPaused = [this](int32_t number) { return leader_.throttle().pauses(number); };
+    if (std::all_of(throttled_.begin(), throttled_.end(), isPaused)) return;
+    std::rotate(throttled_.begin(), throttled_.begin() + 1, throttled_.end());
+    for (const int32_t number : std::exchange(throttled_, {})) {
+      if (isPaused(number)) throttled_.push_back(number);
+      else if (Connection* connection = connections_.find(number)) connections_.resume(*connection);
+    }
+  }
+
   ConnectionTable& connections_;
   const Leader& leader_;
   std::unordered_map<int32_t, Pause> pauses_;  // by connection; at most one for each pending request
+  std::vector<int32_t> throttled_;
 };
 
 }  // namespace henge

@@ -147,7 +147,7 @@ bool Heartbeats::hear(int32_t connection, const Reply& reply) {
   }
   const uint64_t sentAtNs = sent->atNs;
   underWay.erase(sent);
-  leader_.endOwn(connection, reply.id);
+  leader_.endOwn(connection, reply.id, (clock_() - sentAtNs) / NANOSECONDS_PER_MS);
   // A refusal counts as no response.
   if (const std::optional<Heartbeat> response = parseHeartbeatResponse(reply))
     noteResponse(found->second, *response, sentAtNs);

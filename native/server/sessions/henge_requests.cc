@@ -142,6 +142,7 @@ std::optional<Status> HengeRequests::runOperation(size_t index) {
     respond(request, *refusal);
     return refusal;
   }
+  if (executor_.leader().throttle().isActive() && isWrite(operation.opcode) && isThrottled()) return Status::BUSY;
   const uint64_t waitMs = Leader::waitMsFor(request.deadlineMs);
   const Timed timed = traitsOf(operation.opcode).timed;
   const Asker asker{&outboxes_, 0, slice_.connection->number, request.id, slice_.nowMs + waitMs, slice_.beganNs, timed};
@@ -172,6 +173,13 @@ std::optional<Status> HengeRequests::runOperation(size_t index) {
   }
   slice_.ran[static_cast<size_t>(timed)]--;
   return std::nullopt;
+}
+
+// True: the time slice ends before this request.
+bool HengeRequests::isThrottled() {
+  if (slice_.connection->isRefusing() || !backPressure_.throttles(*slice_.connection)) return false;
+  slice_.flags |= OutputFlag::WAIT;
+  return true;
 }
 
 std::optional<Status> HengeRequests::refusalOf(size_t index) const {
@@ -274,6 +282,7 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
     slice_.flags |= OutputFlag::MORE;
     return false;
   }
+  if (request.kind == Request::Kind::TASKS && isThrottled()) return false;
   // Tasks count their own work.
   slice_.budget.spendRequest(request.kind == Request::Kind::TASKS ? 0 : request.frameBytes);
   if (request.kind == Request::Kind::NODES) return runPeers(index);

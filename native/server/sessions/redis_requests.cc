@@ -98,7 +98,7 @@ size_t RedisRequests::run(std::string_view bytes) {
       connection.state = Connection::State::BROKEN;
     }
     if (conversation.client.isClosing || used == bytes.size()) break;
-    if (!conversation.accepts()) slice_.flags |= OutputFlag::WAIT;
+    if (!conversation.accepts() || parts_.backPressure.throttles(connection)) slice_.flags |= OutputFlag::WAIT;
     else if (!slice_.hasRoom() || (used > 0 && slice_.isSliceOver())) slice_.flags |= OutputFlag::MORE;
     const size_t taken = slice_.flags == 0 ? take(conversation, bytes.substr(used)) : 0;
     if (taken == 0) break;
@@ -303,7 +303,8 @@ size_t RedisRequests::runLeading(size_t operations, uint8_t version) {
 // False: nothing has changed, and the command must be planned. HOT: no allocation.
 bool RedisRequests::runDirectly(size_t index, uint8_t version) {
   Operation& operation = operations_[index];
-  const bool waits = isWrite(operation.opcode) && node_.settings.level != WriteLevel::ONE;
+  const bool waits = isWrite(operation.opcode) &&
+                     (node_.settings.level != WriteLevel::ONE || parts_.executor.leader().throttle().isActive());
   if (waits || !worker_.store().leads(operation.slot) || worker_.shared().crosses(operation)) return false;
   char* const value = slice_.out + resp::PART_HEAD_BYTES;
   OperationResult executed;

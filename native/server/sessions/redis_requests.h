@@ -16,6 +16,7 @@
 #include "../connections/control_queue.h"
 #include "../connections/time_slice.h"
 #include "../forwarding/forwarder.h"
+#include "back_pressure.h"
 #include "degraded_reads.h"
 #include "redis_channels.h"
 #include "request_logger.h"
@@ -36,6 +37,7 @@ class RedisRequests final : private redis::Carrier {
     Outboxes& outboxes;
     Channels& channels;
     RequestLogger& logger;
+    BackPressure& backPressure;
   };
 
   explicit RedisRequests(const Parts& parts);

@@ -74,6 +74,7 @@ class Session {
   // Makes a connection that another worker opened a feed to that worker.
   void serveFeed(Connection& connection, bool isSibling);
   void setFailoverMs(uint32_t ms) { routes_.setFailoverMs(ms); }
+  void setThrottling(uint16_t node, uint8_t bits) { leader().throttle().setRule(node, bits); }
   // From now on a client's requests go to this node; 0: to their keys' leaders.
   void forward(int32_t connection, uint16_t node, uint32_t features = 0);
   // Sends a client's control frame to the node that its requests go to.
@@ -166,7 +167,7 @@ class Session {
   HengeRequests henge_{{slice_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_,
                         hengeChannels_, heartbeats_, logger_, backPressure_}};
   RedisRequests redis_{{slice_, connections_, executor_, routes_, runner_, forwarder_, control_, keySample_, outboxes_,
-                        channels_, logger_}};
+                        channels_, logger_, backPressure_}};
   int32_t lastLarge_ = -1;  // the last connection that got Connection::hasLargeTask
 };
 

@@ -9,8 +9,8 @@
 // One batch at a time can still be too much: with large items, or with many senders and one receiver. A late batch is
 // then followed by a rest.
 //
-// The delay may have other causes, so two floors keep a stream going: the bytes that the link has lately delivered in a
-// fraction of the target, and a share of the link's other bytes under way.
+// The delay may have other causes, so floors keep a stream going: the bytes that the link has lately delivered in a
+// fraction of the target, a share of the link's other bytes under way, and a rate that the caller reserves.
 #pragma once
 
 #include <algorithm>
@@ -85,6 +85,12 @@ class StreamWindow {
     if (baseNs() > 2 * (beforeNs + targetNs())) gain_ = 1;
   }
 
+  // Other traffic fills the way, and has made a probe take so long. The streams keep this rate; 0: none.
+  void reserve(double bytesPerNs, uint64_t probeNs) {
+    reservedBytesPerNs_ = bytesPerNs;
+    probeNs_ = probeNs;
+  }
+
   // `otherBytes`: of writes and other requests that are under way on the link.
   void noteResponse(const Sent& batch, size_t otherBytes, uint64_t nowNs) {
     batches_--;
@@ -92,14 +98,22 @@ class StreamWindow {
     const uint64_t roundTripNs = nowNs - batch.atNs;
     recent_.baseNs = std::min(recent_.baseNs, roundTripNs);
     recent_.bytesPerNs = std::max(recent_.bytesPerNs, ratio(batch.underWayBytes, roundTripNs + 1));
-    const double harmlessBytes = std::max(recent_.bytesPerNs, older_.bytesPerNs) * real(HARMLESS_NS);
-    floorBytes_ = std::min(BYTES_MAX, std::max(harmlessBytes, ratio(otherBytes, SHARE_PARTS)));
+    const double bytesPerNs = std::max(recent_.bytesPerNs, older_.bytesPerNs);
+    // The link may be far narrower than the reserved rate.
+    const double reservedBytes =
+        std::min(reservedBytesPerNs_ * real(roundTripNs), bytesPerNs * real(probeNs_) * RESERVED_GAIN);
+    floorBytes_ =
+        std::min(BYTES_MAX, std::max({bytesPerNs * real(HARMLESS_NS), ratio(otherBytes, SHARE_PARTS), reservedBytes}));
     const uint64_t delayNs = roundTripNs - baseNs();
     if (real(batch.bytes) <= bytes()) measureJitter(delayNs);
     if (delayNs <= targetNs()) return grow(batch, delayNs, nowNs);
     if (!isUrgent_ && (real(batch.bytes) > bytes() || bytes() <= BYTES_MIN)) {
       const uint64_t restNs = REST_FACTOR * (delayNs - TARGET_NS);
       restUntilNs_ = nowNs + std::min({restNs, batch.bytes * REST_NS_PER_BYTE_MAX, REST_NS_MAX});
+      if (reservedBytesPerNs_ > 0) {
+        const auto turnNs = static_cast<uint64_t>(real(batch.bytes) / reservedBytesPerNs_);
+        restUntilNs_ = std::min(restUntilNs_, batch.atNs + turnNs);
+      }
     }
     if (batch.atNs >= lateSinceNs_) shrink(roundTripNs, nowNs);
     lateSinceNs_ = std::min(lateSinceNs_, nowNs);
@@ -116,7 +130,8 @@ class StreamWindow {
   static constexpr uint64_t NOISE_BASE_PARTS = 4;
   // Batches in the window of a short link: the sender, the wire and the receiver each work on one.
   static constexpr uint64_t BATCHES = 3;
-  // The two floors.
+  // The floors.
+  static constexpr double RESERVED_GAIN = 1.5;
   static constexpr uint64_t HARMLESS_NS = TARGET_NS / 2;
   static constexpr uint64_t SHARE_PARTS = 8;
   // The first window is right for 10 Mbit/s, so a small stream on a long link is sent in one round trip.
@@ -184,6 +199,8 @@ class StreamWindow {
   uint64_t periodEndsAtNs_ = 0;  // 0: no probe has had a response yet
   double bytes_ = 0;
   double floorBytes_ = 0;
+  double reservedBytesPerNs_ = 0;
+  uint64_t probeNs_ = 0;
   uint64_t lastDelayNs_ = 0;
   uint64_t jitterNs_ = 0;
   double gain_ = 1;

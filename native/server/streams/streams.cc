@@ -101,7 +101,15 @@ uint32_t Streams::begin(int32_t connection, StreamOrder order) {
   run.reply = {connection, id, OK, "", ""};
   run.report.next = run.order.from;
   run.beganAtNs = clock_();
+  if (run.order.replicatedAfterMs != UINT64_MAX) run.replicatedBeforeMs = replicatedBeforeMs(connection);
   return id;
+}
+
+// No older write is still in flight to the connection's node, which might refuse it after the stream has ended.
+uint64_t Streams::replicatedBeforeMs(int32_t connection) {
+  const PeerStatus& peers = worker_.copies().peers;
+  const uint64_t stampedMs = peers.stampedBeforeMs();
+  return std::min(stampedMs, peers.inFlightSinceMs(session_.connections().find(connection)->node));
 }
 
 Streams::Flow& Streams::flowOf(int32_t connection, bool isUrgent) {
@@ -139,6 +147,7 @@ bool Streams::hear(Run& run, LinkReply& reply) {
   if (reply.requestId == run.reply.requestId) {
     run.isProbed = true;
     window.probed(nowNs - run.beganAtNs, nowNs);
+    reserveShare(run, nowNs - run.beganAtNs, nowNs);
     // A slow probe must not use up the run's time, or the stream would get nowhere.
     run.beganAtNs = nowNs;
   } else {
@@ -163,6 +172,14 @@ bool Streams::hear(Run& run, LinkReply& reply) {
   run.report.isComplete = false;
   run.isOver = true;
   return true;
+}
+
+// A probe waits for no batch of its run, so its delay is that of other traffic.
+void Streams::reserveShare(const Run& run, uint64_t probeNs, uint64_t nowNs) {
+  share_.measure(worker_.view(), nowNs);
+  const uint64_t shortestNs = session_.leader().shortestRoundTripMs(run.reply.connection) * NANOSECONDS_PER_MS;
+  const bool isCrowded = probeNs > shortestNs + StreamWindow::TARGET_NS;
+  run.flow->window.reserve(isCrowded ? share_.bytesPerNs() / static_cast<double>(runs_.size()) : 0, probeNs);
 }
 
 void Streams::endRuns() {
@@ -235,7 +252,8 @@ void Streams::step(Run& run) {
   const uint64_t busyNs = run.order.isPaced ? busyNs_() : 0;
   if (run.order.isPaced) measuresUntilNs_ = nowNs + MEASURED_NS;
   const WalkPosition from = run.report.next;
-  fill(run.order, std::min<size_t>(run.order.batchBytes, run.flow->window.batchBytes()), &run.report.next);
+  const size_t batchBytes = std::min<size_t>(run.order.batchBytes, run.flow->window.batchBytes());
+  fill(run.order, batchBytes, run.replicatedBeforeMs, &run.report.next);
   run.report.isComplete = seek(run.order, &run.report.next) == 0;
   run.isOver = run.report.isComplete;
   std::string& frame = frame_.bytes;
@@ -260,7 +278,7 @@ void Streams::step(Run& run) {
 }
 
 // Fills the frame from `at` on. An item that is larger than a batch travels alone, because a frame has a limit too.
-void Streams::fill(const StreamOrder& order, size_t batchBytes, WalkPosition* at) {
+void Streams::fill(const StreamOrder& order, size_t batchBytes, uint64_t replicatedBeforeMs, WalkPosition* at) {
   const size_t stepBytes = std::min<size_t>(order.stepBytes, batchBytes);
   frame_.bytes.clear();
   frame_.bytes.reserve(HEAD_BYTES + order.batchBytes);
@@ -272,7 +290,10 @@ void Streams::fill(const StreamOrder& order, size_t batchBytes, WalkPosition* at
     if (mask == 0) break;
     const size_t before = frame_.bytes.size();
     const size_t bytesMax = std::min(before + stepBytes, HEAD_BYTES + batchBytes);
-    const Extract wanted{at->segment, mask, order.portions[at->portion].sinceMs, bytesMax, order.isHotOnly};
+    Extract wanted{at->segment, mask, order.portions[at->portion].sinceMs, bytesMax, order.isHotOnly};
+    // A change of expiry is missed until the receiver has the item. So the leg that makes up for it skips nothing.
+    if (wanted.sinceMs == 0) wanted.replicatedAfterMs = order.replicatedAfterMs;
+    wanted.replicatedBeforeMs = replicatedBeforeMs;
     worker_.collector().collectMore(wanted, at->cursor, &frame_);
     const bool isStuck = frame_.next != 0 && frame_.next == at->cursor;
     at->cursor = frame_.next;

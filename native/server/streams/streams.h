@@ -23,6 +23,7 @@
 
 #include "../sessions/session.h"
 #include "stream_pace.h"
+#include "stream_share.h"
 #include "stream_window.h"
 
 namespace henge {
@@ -46,6 +47,7 @@ struct StreamOrder {
   uint32_t epoch = 0;
   std::vector<Portion> portions;
   bool isHotOnly = false;
+  uint64_t replicatedAfterMs = UINT64_MAX;
   WalkPosition from;
   uint32_t forMs = 0;
   uint32_t window = 1;
@@ -112,6 +114,7 @@ class Streams {
     LinkReply reply;  // of the probe, with the status of the first refusal
     StreamReport report;
     uint64_t beganAtNs = 0;
+    uint64_t replicatedBeforeMs = 0;
     bool isProbed = false;
     bool isOver = false;  // no further batch is sent
     Rest rest;
@@ -122,6 +125,7 @@ class Streams {
 
   uint64_t received(uint64_t workNs);
   Flow& flowOf(int32_t connection, bool isUrgent);
+  void reserveShare(const Run& run, uint64_t probeNs, uint64_t nowNs);
   void measureWait();
   void stepDue();
   void hearAll();
@@ -129,7 +133,8 @@ class Streams {
   void endRuns();
   uint64_t stepAtNs(const Run& run) const;
   void step(Run& run);
-  void fill(const StreamOrder& order, size_t batchBytes, WalkPosition* at);
+  void fill(const StreamOrder& order, size_t batchBytes, uint64_t replicatedBeforeMs, WalkPosition* at);
+  uint64_t replicatedBeforeMs(int32_t connection);
   uint32_t seek(const StreamOrder& order, WalkPosition* at) const;
 
   Worker& worker_;
@@ -140,6 +145,7 @@ class Streams {
   Clock delayedNs_ = [] { return uint64_t{0}; };
   uint64_t measuresUntilNs_ = 0;  // 0: no items move, so the wait of requests is not measured
   StreamPace pace_;
+  StreamShare share_;
   // By connection and urgency.
   std::map<std::pair<int32_t, bool>, Flow> flows_;
   std::list<Run> runs_;  // the one that has waited longest for a step comes first

@@ -1,8 +1,8 @@
 /**
  * Which demoted members the next epoch bypasses, if nobody is absent (docs/internals/replication.md, rule 30). Pure.
  *
- * A bypass that is no longer wanted lasts until its member has the writes that the stand-ins acknowledged. A member
- * whose link cannot carry them never gets there, and could not be drained. So its stand-ins are filled, and replace it.
+ * A bypass that is no longer wanted lasts until its member has the writes that the stand-ins acknowledged. If a
+ * change waits for that, writers are slowed. They need not be for its own drain: its stand-ins are filled instead.
  * A slow member is drained in that way even if it has caught up: an ordinary change waits until nothing is in flight to
  * it, and could not be taken back once its link is full. If the link fills during such a change, the member is bypassed
  * as soon as it leads nothing.
@@ -15,6 +15,8 @@ import { areAllIn, type Candidates, isChangeWanted, isDemotionDue } from './plan
 export interface Bypass {
   readonly members: readonly string[];
   readonly isFilling: boolean;
+  /** A change waits for the members, so writers are slowed to their pace. */
+  readonly isEnding?: boolean;
   /** Draining members whose stand-ins have all their items. */
   readonly replaced: readonly string[];
 }
@@ -46,9 +48,19 @@ function stalledLeavers(known: Candidates): readonly string[] {
 
 export function bypassOf(known: Candidates): Bypass {
   const { alive, topology } = known;
-  const { epoch, next, demoted = [], bypassed = [], returning, away, isFilling } = topology.current;
+  const {
+    epoch,
+    next,
+    demoted = [],
+    bypassed = [],
+    returning,
+    away,
+    isFilling,
+    isBypassEnding = false,
+  } = topology.current;
   if (away.length + returning.length > bypassed.length) return NO_BYPASS;
-  if (!areAllIn(known)) return { members: bypassed, isFilling: isFilling && bypassed.length > 0, replaced: [] };
+  if (!areAllIn(known))
+    return bypassed.length === 0 ? NO_BYPASS : { members: bypassed, isFilling, isEnding: isBypassEnding, replaced: [] };
 
   const wanted = wantedBypasses(known);
   const isWhole = [...alive.values()].every(({ possibleLossSlots }) => possibleLossSlots === 0);
@@ -63,5 +75,8 @@ export function bypassOf(known: Candidates): Bypass {
     // The change that takes them off the list needs all others in their places.
     return { ...NO_BYPASS, replaced: leaving };
   }
-  return { members, isFilling: leaving.length > 0, replaced: [] };
+  // A wish that comes and goes must not make an epoch each time.
+  const isAwaited = isChangeWanted(known) || (isBypassEnding && !members.every(hasAll));
+  const isEnding = members.length > 0 && leaving.length === 0 && isAwaited;
+  return { members, isFilling: leaving.length > 0, isEnding, replaced: [] };
 }

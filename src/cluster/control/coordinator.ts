@@ -50,6 +50,8 @@ import { type Candidates, fitnessOf, isChangeWanted, isDemotedByReturn, newcomer
 const SILENT_ROUNDS = 2;
 /** A graceful stop waits so long for a demotion: ten round trips of 200 ms, and a fifth of RELIEF_MS_MAX. */
 const DEMOTION_MS_MAX = 2_000;
+/** A stop waits for so long until all members have the last epoch. */
+const SPREAD_MS_MAX = 500;
 
 /** When members count as dead. */
 export interface FailureTimeouts {
@@ -146,6 +148,12 @@ function isDemoting({ topology: { current }, epochSinceMs = -Infinity }: Known, 
   return current.nextDemoted !== undefined && !current.isCancelled && nowMs - epochSinceMs < DEMOTION_MS_MAX;
 }
 
+/** A leader that skips an epoch fails over to itself (rule 11), and would fetch its slots from the slow member. */
+function isSpreading({ alive, topology: { current }, epochSinceMs = -Infinity }: Known, nowMs: number): boolean {
+  const isAnyBehind = [...alive.values()].some(({ epoch }) => epoch === current.epoch - 1);
+  return isAnyBehind && (current.demoted?.length ?? 0) > 0 && nowMs - epochSinceMs < SPREAD_MS_MAX;
+}
+
 /** Members that are about to stop. If all are, one of them stays in its place. */
 function restingMembers({ alive, topology: { current } }: Known, dead: readonly string[]): readonly string[] {
   const isThere = (name: string): boolean => !current.away.includes(name) && !dead.includes(name);
@@ -182,7 +190,8 @@ function deadMembers(known: Known, nowMs: number): readonly string[] | 'ask agai
 function nextEpoch(known: Known, dead: readonly string[], nowMs: number): EpochRecord | undefined {
   const { current } = known.topology;
   const names = participantsOf(current).map(({ name }) => name);
-  const goesToRest = dead.length === 0 && isDemoting(known, nowMs) ? [] : restingMembers(known, dead);
+  const goesToRest =
+    dead.length === 0 && (isDemoting(known, nowMs) || isSpreading(known, nowMs)) ? [] : restingMembers(known, dead);
   const isMissing = (name: string): boolean =>
     current.away.includes(name) ? !isBack(known, name) : dead.includes(name) || goesToRest.includes(name);
   const missing = names.filter(isMissing);
@@ -220,6 +229,7 @@ function nextEpoch(known: Known, dead: readonly string[], nowMs: number): EpochR
     resting,
     returning,
     bypassed: bypass.members.length > 0 ? bypass.members : undefined,
+    isBypassEnding: bypass.isEnding || undefined,
     gone,
     isFilling,
   };

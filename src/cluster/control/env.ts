@@ -63,6 +63,8 @@ export interface ControlEnv {
   workerBeat(): number;
   /** Missing: the node counts as idle and empty. */
   figures?(): NodeFigures;
+  /** Of all workers so far. */
+  slowedWrites?(): number;
   /** Sets the moment from which on the node takes no writes; 0: never. */
   setFence(deadlineMs: number): void;
   /** Sets the moment from which on the node may have been declared away without its knowledge. */

@@ -86,7 +86,10 @@ export class ControlPlane {
   readonly #outsiders = new Outsiders();
   readonly #progress = new ChangeProgress();
   readonly #demotions = new Demotions();
-  readonly #vitals = new VitalsMeter(() => this.env.figures?.());
+  readonly #vitals = new VitalsMeter(
+    () => this.env.figures?.(),
+    () => this.env.slowedWrites?.() ?? 0,
+  );
   #epochSinceMs: number;
   /** The last replication factor that an epoch named. A coordinator of an older release leaves it out. */
   #rf: number;

@@ -13,6 +13,8 @@ import { CONGESTED_MS, SLOW_MS } from './link-meter.js';
 import { LISTED_MS } from './vitals.js';
 
 const SLOW_FACTOR = 4;
+/** Writers are slowed from a backlog of this length on (rule 46), so it may never get longer. */
+const THROTTLED_MS = 100;
 /** Connections share a full interface, so only the busiest has a backlog. The others are a few packets late. */
 const BESIDE_CONGESTED_MS = 2 * LISTED_MS;
 /** A demoted node stays slow down to this part of both limits. */
@@ -42,12 +44,17 @@ export interface Judgement {
 /** Of values in rising order, the highest that most of them reach. */
 export const lowerMedian = <T>(sorted: readonly T[]): T | undefined => sorted[(sorted.length - 1) >> 1];
 
-export function judge(vitals: ReadonlyMap<string, Pick<Vitals, 'delays'>>, demoted: readonly string[]): Judgement {
+export function judge(
+  vitals: ReadonlyMap<string, Pick<Vitals, 'delays' | 'isThrottling'>>,
+  demoted: readonly string[],
+): Judgement {
   const names = [...vitals.keys()].sort();
   const seen = new Map<string, number>();
   for (const [name, { delays }] of vitals) for (const { peer, ms } of delays) seen.set(`${name} ${peer}`, ms);
   // Data may queue in one direction only.
   const delayOf = (a: string, b: string): number => Math.max(seen.get(`${a} ${b}`) ?? 0, seen.get(`${b} ${a}`) ?? 0);
+  const isFull = (from: string, to: string): boolean =>
+    (seen.get(`${from} ${to}`) ?? 0) >= (vitals.get(from)?.isThrottling ? THROTTLED_MS : CONGESTED_MS);
   const links = names
     .flatMap((a, at) => names.slice(at + 1).map((b) => ({ nodes: [a, b] as const, delayMs: delayOf(a, b) })))
     .sort((one, other) => one.delayMs - other.delayMs);
@@ -57,7 +64,11 @@ export function judge(vitals: ReadonlyMap<string, Pick<Vitals, 'delays'>>, demot
     const own = links.filter((link) => link.nodes.includes(name));
     const delayMs = lowerMedian(own)?.delayMs ?? 0;
     const unexplained = own.filter((link) => link.nodes.every((end) => end === name || !demoted.includes(end)));
-    const msMin = isSaturated(unexplained.map((link) => link.delayMs)) ? BESIDE_CONGESTED_MS : SLOW_MS;
+    const msMin = isSaturated(
+      unexplained.map(({ nodes: [a, b], delayMs }) => ({ delayMs, isFull: isFull(a, b) || isFull(b, a) })),
+    )
+      ? BESIDE_CONGESTED_MS
+      : SLOW_MS;
     const usualMs = lowerMedian(links.filter((link) => !link.nodes.includes(name)))?.delayMs;
     const isSlow = demoted.includes(name)
       ? delayMs >= STILL_SLOW * limitFor(usualMs ?? 0, msMin)
@@ -77,7 +88,9 @@ export function isCongested(alive: ReadonlyMap<string, AliveRecord>, name: strin
   return delays.filter(({ peer, ms }) => peer === name && ms >= CONGESTED_MS).length > 1;
 }
 
-const isSaturated = (delays: readonly number[]): boolean =>
-  delays.length > 1 && Math.max(...delays) >= CONGESTED_MS && Math.min(...delays) >= BESIDE_CONGESTED_MS;
+const isSaturated = (links: readonly { readonly delayMs: number; readonly isFull: boolean }[]): boolean =>
+  links.length > 1 &&
+  links.some(({ isFull }) => isFull) &&
+  links.every(({ delayMs }) => delayMs >= BESIDE_CONGESTED_MS);
 
 const limitFor = (usualMs: number, msMin: number = SLOW_MS): number => Math.max(msMin, SLOW_FACTOR * usualMs);

@@ -28,8 +28,13 @@ type Load = Omit<Vitals, 'delays'>;
 export class VitalsMeter {
   #readings: readonly { readonly atMs: number; readonly figures: NodeFigures }[] = [];
   #published: Vitals | undefined;
+  /** The count of slowed writes, and when it last grew. */
+  #slowed = { count: Infinity, atMs: -Infinity };
 
-  constructor(private readonly figures: () => NodeFigures | undefined) {}
+  constructor(
+    private readonly figures: () => NodeFigures | undefined,
+    private readonly slowedWrites = (): number => 0,
+  ) {}
 
   /** @param isWanted another node reports a slow link, or a member is demoted */
   look(links: readonly LinkHealth[], isWanted: boolean, nowMs: number): Vitals | undefined {
@@ -38,9 +43,12 @@ export class VitalsMeter {
     if (!isWanted && !hasSlowLink({ delays })) {
       this.#readings = [];
       this.#published = undefined;
+      this.#slowed.count = Infinity;
       return undefined;
     }
-    const vitals = { delays, ...this.#load(nowMs) };
+    const count = this.slowedWrites();
+    this.#slowed = { count, atMs: count > this.#slowed.count ? nowMs : this.#slowed.atMs };
+    const vitals = { delays, ...this.#load(nowMs), ...(nowMs - this.#slowed.atMs < RATE_MS && { isThrottling: true }) };
     if (this.#published === undefined || isNews(vitals, this.#published)) this.#published = vitals;
     return this.#published;
   }
@@ -78,6 +86,7 @@ function isNews(now: Vitals, before: Vitals): boolean {
     Math.max(read(now), read(before)) > NOTABLE_FACTOR * Math.min(read(now), read(before)) + noise;
   const delayTo = (name: string) => (vitals: Vitals) => vitals.delays.find(({ peer }) => peer === name)?.ms ?? 0;
   return (
+    now.isThrottling !== before.isThrottling ||
     now.room !== before.room ||
     hasSlowLink(now) !== hasSlowLink(before) ||
     [...now.delays, ...before.delays].some(({ peer }) => differs(delayTo(peer), LISTED_MS)) ||

@@ -326,7 +326,7 @@ export class CatchUp {
   #send(planned: Omit<Leg, 'stream'>, begun: Census | undefined): void {
     const { number, layout, slots, portions, isMove, isHotOnly, isUrgent } = planned;
     assert(!this.#legs.has(number), 'rule 9: a replica is sent one leg at a time');
-    if (!isHotOnly) this.env.native.beginCatchUp(number, slots);
+    const beganAtMs = isHotOnly ? undefined : this.env.native.beginCatchUp(number, slots);
     const link = this.peers.linkTo(number) as PeerLink;
     const census = isMove && !isHotOnly ? (begun ?? new Census(this.env, link, layout.epoch)) : undefined;
     const lane = this.parts.pace.laneOf(link);
@@ -335,7 +335,8 @@ export class CatchUp {
       epoch: layout.epoch,
       portions,
       isHotOnly,
-      ...(isMove ? { lane } : { isUrgent }),
+      // A move sends every item, since its census counts them.
+      ...(isMove ? { lane } : { isUrgent, replicatedAfterMs: beganAtMs }),
       awaitsProbe: () => census?.hasBegun === false,
       onEnd: (end) => {
         const sent = { slots, sent: stream.records, roundTripMs: lane.roundTripMs };

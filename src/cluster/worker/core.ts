@@ -28,6 +28,7 @@ import { Peers } from './peers.js';
 import { Pulls } from './pulls.js';
 import { SharedPrefixes } from './sharing.js';
 import { isNoSlot } from './slot-bits.js';
+import { throttlingFor } from './throttling.js';
 import { Ticks } from './ticks.js';
 import { TopologyNews } from './topology-news.js';
 
@@ -112,6 +113,8 @@ export class WorkerCore {
     if (isNewEpoch) this.#enter(view);
     this.topology = view;
     if (view.failoverMs !== undefined) this.env.native.setFailoverMs(view.failoverMs);
+    for (const member of view.members)
+      this.env.native.setThrottling(member.number, throttlingFor(member, view, this.env.throttlesWrites));
     this.#maintenance.pace.adopt(view.rebalance);
     this.#topologies.known(view.epoch);
     this.#peers.adopt(view.members);

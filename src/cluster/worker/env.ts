@@ -79,6 +79,8 @@ export interface WorkerEnv {
   readonly onPartition: ConfigRecord['onPartition'];
   /** Limit of this node for data that moves, unless an operator has set another one; 0: no limit. */
   readonly rebalanceBytesPerSecond: number;
+  /** False: writers that outrun a copy are slowed only while a change or a return waits for it. */
+  readonly throttlesWrites: boolean;
   readonly native: NativeWorker;
   /** How long this node keeps the items of a slot in which it no longer takes part. */
   readonly dropDelayMs: number;

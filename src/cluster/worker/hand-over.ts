@@ -11,9 +11,7 @@
  *   seal ─▶ give, as soon as nothing is in flight ─▶ HANDOVER ─▶ the receiver leads the slots that it took
  *                                                             └▶ unseal the slots that it refused
  *
- * A leader whose link cannot carry its writes never gets there. If it is being demoted or drained, it *sheds* its slots
- * instead: all in one batch, and sealed until the link has drained (rule 30). It also seals them while its demotion is
- * suspended for another member's return, which needs that link.
+ * Seals drain on a full link too, because writers are slowed to its pace (rule 46).
  *
  * Slots that were given are offered again until the receiver responds, or a later epoch says who leads them. The slots'
  * flags hold all of this state, so another maintenance worker can go on from there.
@@ -22,8 +20,7 @@ import assert from 'node:assert';
 import { handedSlotsFrame, Status } from '../../protocol/index.js';
 import { ReplicaRole } from '../../ring/index.js';
 import { type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
-import { CONGESTED_MS } from '../health/link-meter.js';
-import { sealMs, silenceMs } from '../health/timeouts.js';
+import { sealMs } from '../health/timeouts.js';
 import type { WorkerEnv } from './env.js';
 import type { Heartbeats } from './heartbeats.js';
 import type { Layout } from './layout.js';
@@ -39,17 +36,11 @@ const BATCH_SLOTS_MAX = 512;
 /** Polls begin every millisecond, and slow down with the age of the youngest seal. */
 const POLL_MS_MAX = 20;
 const POLL_SHARE = 1 / 16;
-const SHED_MS_MAX = 60_000;
-/** A leaving node's receivers have its drained link for so long. If they need more, it takes writes in between. */
-const FILL_MS_MAX = 5_000;
-/** Given slots serve no reads until the offer has arrived, so it must not queue behind older data than this. */
-const QUEUED_MS_MAX = 400;
 
 interface Batch {
   readonly goal: number;
   readonly layout: Layout;
   readonly sealedAtMs: number;
-  readonly isShed: boolean;
   /** Sealed, and not given yet. */
   sealed: SlotBits;
   /** Given, with no response yet. */
@@ -69,7 +60,6 @@ export class HandOvers {
   #resetAtMs = -Infinity;
   #isPolling = false;
   #handed = 0;
-  #congestedAtMs = -Infinity;
   /** A receiving node has taken slots, and none are left in its queue. */
   isDue = false;
 
@@ -94,11 +84,7 @@ export class HandOvers {
     this.isDue = false;
     const { layout, sets } = survey;
     if (layout.view.next === undefined) return;
-    // One congested link may be the fault of its other end, unless this node is known to be slow.
-    const congested = this.links.all.filter(({ delayMs }) => delayMs >= CONGESTED_MS).length;
-    if (congested > (this.#wasCongested || this.#isDemoted(layout) ? 0 : 1)) this.#congestedAtMs = this.env.monoMs();
-    const due = this.#holdsUpReturn(layout) ? layout.changing : handOversOf(survey, this.env.self.number);
-    const toGo = bothBits(sets.led, due);
+    const toGo = bothBits(sets.led, handOversOf(survey, this.env.self.number));
     const given = bothBits(toGo, sets.flagged(SlotFlag.GIVEN));
     const sealed = withoutBits(bothBits(toGo, sets.flagged(SlotFlag.SEALED)), given);
     this.#takeUp(layout, sealed, withoutBits(given, sets.flagged(SlotFlag.DEPOSED)));
@@ -129,12 +115,7 @@ export class HandOvers {
   /** Goes on with hand-overs that a former maintenance worker, or a lost link, left half done. */
   #takeUp(layout: Layout, sealed: SlotBits, offered: SlotBits): void {
     let orphans = sealed;
-    for (const batch of [...this.#batches.values()]) {
-      orphans = withoutBits(orphans, batch.sealed);
-      // Another worker opens the seals of one that stands still, and a shed batch would wait a minute for them.
-      const isOpened = batch.isShed && isNoSlot(bothBits(batch.sealed, sealed)) && isNoSlot(batch.given);
-      if (isOpened) this.#drop(batch);
-    }
+    for (const batch of this.#batches.values()) orphans = withoutBits(orphans, batch.sealed);
     if (!isNoSlot(orphans)) this.env.native.unseal(orphans, false);
     for (const [goal, slots] of layout.goalSlots) {
       const given = bothBits(offered, slots);
@@ -150,61 +131,21 @@ export class HandOvers {
     // An offer that arrives before its epoch is refused, and its slots have then taken no writes for a round trip.
     const firstAtMs = this.links.of(goal)?.state === 'slow' ? this.#resetAtMs + TICK_MS / 2 : 0;
     if (this.env.monoMs() < (this.#openUntilMs.get(goal) ?? firstAtMs)) return;
-    const { native } = this.env;
-    const sheds = this.#sheds(layout, goal);
-    const slotsMax = sheds ? layout.slots : BATCH_SLOTS_MAX;
-    const sealed = sheds && this.#hasBacklog ? native.sealLagging(goal, queue) : native.seal(goal, queue, slotsMax);
+    const sealed = this.env.native.seal(goal, queue, this.#isLateLeader(layout, goal) ? layout.slots : BATCH_SLOTS_MAX);
     this.#queues.set(goal, withoutBits(queue, sealed));
     if (!isNoSlot(sealed)) this.#open(layout, goal, sealed, false);
   }
 
-  #sheds(layout: Layout, goal: number): boolean {
-    const { isDemotion, isCancelled } = layout.view;
-    if (isCancelled) return goal === this.env.self.number && this.#holdsUpReturn(layout);
-    const isSlow = (this.links.of(goal)?.state ?? 'well') !== 'well';
-    return (!isDemotion || (this.#isDemoted(layout) && isSlow)) && this.#mayShed(layout);
-  }
-
-  #holdsUpReturn(layout: Layout): boolean {
-    const { isSuspended, members } = layout.view;
-    const isAwaited = isSuspended === true && members.every(({ state }) => state !== 'away');
-    return isAwaited && this.#isDemoted(layout) && this.#wasCongested && this.#mayShed(layout);
-  }
-
-  #isDemoted({ view }: Layout): boolean {
-    return view.members.some(({ number, isDemoted }) => number === this.env.self.number && isDemoted);
-  }
-
-  #mayShed(layout: Layout): boolean {
-    const isLeaving = layout.view.next?.every(({ number }) => number !== this.env.self.number) === true;
-    return (layout.view.isDemotion === true || (isLeaving && this.#wasCongested)) && !this.#isAnySilent(layout);
-  }
-
-  get #wasCongested(): boolean {
-    return this.env.monoMs() - this.#congestedAtMs < FILL_MS_MAX;
-  }
-
-  get #hasBacklog(): boolean {
-    return this.#wasCongested || this.links.all.some(({ delayMs }) => delayMs > QUEUED_MS_MAX);
-  }
-
-  #isAnySilent({ view }: Layout): boolean {
-    return view.members.some(({ number }) => this.links.silentMsOf(number) >= silenceMs(this.links.leaseMs));
+  /** A slow node that is being demoted takes one batch, since each would cost it several long round trips. */
+  #isLateLeader({ view }: Layout, goal: number): boolean {
+    const isDemoted = view.members.some(({ number, isDemoted }) => number === this.env.self.number && isDemoted);
+    return view.isDemotion === true && !view.isCancelled && isDemoted && this.links.of(goal)?.state === 'slow';
   }
 
   #open(layout: Layout, goal: number, sealed: SlotBits, isOfferedAgain: boolean): Batch {
     assert(!this.#batches.has(goal), 'rule 33: a node gets one batch of slots at a time');
     const [sealedAtMs, given] = [this.env.monoMs(), noSlots(this.env.arena.slots)];
-    const batch = {
-      goal,
-      layout,
-      sealedAtMs,
-      isShed: this.#sheds(layout, goal),
-      sealed,
-      given,
-      hasSucceeded: false,
-      isOfferedAgain,
-    };
+    const batch = { goal, layout, sealedAtMs, sealed, given, hasSucceeded: false, isOfferedAgain };
     this.#batches.set(goal, batch);
     return batch;
   }
@@ -216,11 +157,11 @@ export class HandOvers {
     for (const batch of this.#batches.values()) {
       if (isNoSlot(batch.sealed)) continue;
       const stays = batch.goal === this.env.self.number;
-      const ended = this.env.native[stays ? 'settle' : 'give'](this.#endable(batch));
+      const ended = this.env.native[stays ? 'settle' : 'give'](batch.sealed);
       batch.sealed = withoutBits(batch.sealed, ended);
       if (stays && !isNoSlot(ended)) batch.hasSucceeded = true;
       if (!stays && !isNoSlot(ended)) this.#offer(batch, ended);
-      if (!isNoSlot(batch.sealed) && nowMs - batch.sealedAtMs >= this.#timeoutMs(batch)) {
+      if (!isNoSlot(batch.sealed) && nowMs - batch.sealedAtMs >= sealMs(this.links.all, this.links.leaseMs)) {
         if (nowMs - batch.sealedAtMs > TICK_MS) this.#openUntilMs.set(batch.goal, 2 * nowMs - batch.sealedAtMs);
         this.env.native.unseal(batch.sealed, false);
         batch.sealed = noSlots(this.env.arena.slots);
@@ -235,21 +176,6 @@ export class HandOvers {
       this.#isPolling = false;
       this.#poll();
     });
-  }
-
-  /** give() and settle() are called even for no slot, because that keeps other workers from opening the seal. */
-  #endable({ goal, layout, sealed, isShed }: Batch): SlotBits {
-    const { native, self } = this.env;
-    const waits =
-      goal === self.number ? layout.view.isCancelled : isShed && native.readLink(goal).owedMs > QUEUED_MS_MAX;
-    return waits ? noSlots(layout.slots) : sealed;
-  }
-
-  #timeoutMs({ isShed, layout }: Batch): number {
-    // On links that are only late, a seal that lasts waits for a replica that has stopped.
-    return isShed && this.#hasBacklog && this.#mayShed(layout)
-      ? SHED_MS_MAX
-      : sealMs(this.links.all, this.links.leaseMs);
   }
 
   #offer(batch: Batch, slots: SlotBits): void {

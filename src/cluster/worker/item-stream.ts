@@ -33,6 +33,8 @@ export interface StreamOptions {
   readonly portions: readonly Portion[];
   /** Send only the items that have hits. */
   readonly isHotOnly?: boolean;
+  /** See StreamOrder. */
+  readonly replicatedAfterMs?: number | undefined;
   /** The pace of a move. */
   readonly lane?: Lane;
   /** Calls wait for these items. Not for moves. */
@@ -64,12 +66,12 @@ export class ItemStream {
 
   /** Begins a run if one is due. Call it with every tick: the stream is not told when a pause or a rest ends. */
   pump(): void {
-    const { link, epoch, portions, isHotOnly = false, isUrgent, lane, awaitsProbe } = this.options;
+    const { link, epoch, portions, isHotOnly = false, isUrgent, lane, awaitsProbe, replicatedAfterMs } = this.options;
     if (this.#isEnded || this.#run !== 0 || this.env.monoMs() < this.#busy.untilMs) return;
     const speed = lane !== undefined ? lane.speed() : isUrgent ? URGENT_SPEED : FULL_SPEED;
     if (speed === undefined) return;
     const order = { ...speed, epoch, portions, isHotOnly, awaitsProbe: awaitsProbe?.() ?? false, from: this.#at };
-    this.#run = link.stream(order, (response) => this.#onRunEnd(response));
+    this.#run = link.stream({ ...order, replicatedAfterMs }, (response) => this.#onRunEnd(response));
   }
 
   /** Stops without calling `onEnd`. */

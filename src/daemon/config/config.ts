@@ -130,6 +130,7 @@ const schema = z.object({
   rebalanceRate: size.prefault('0'),
   drainOnStop: yesNo.prefault('false'),
   demoteSlowNodes: yesNo.prefault('true'),
+  throttleWrites: yesNo.prefault('true'),
   arena: absolutePath.optional(),
   secretFile: absolutePath.optional(),
   users: absolutePath.optional(),
@@ -201,6 +202,9 @@ const HELP: Readonly<Record<Spelling, string>> = {
   demoteSlowNodes:
     'true|false  move leadership away from a node that is much slower than the others; ' +
     'false on one member turns it off for the cluster (default: true)',
+  throttleWrites:
+    'true|false  slow down writers that outrun a replica; ' +
+    'false: only while a rebalance or a return waits for it (default: true)',
   drainOnStop: 'at SIGTERM or SIGINT, move all data to other nodes before shutting down',
   shutdownTimeout: 'TIME  longest wait for connected clients in a graceful shutdown (default: 30s)',
   farewell: 'TIME  alias of --shutdown-timeout',

@@ -83,7 +83,6 @@ export type ToWorker =
 export interface WorkerReport extends ConnectionCounts, RefusalCounts {
   /** Processor time of the whole process, its native thread included. */
   readonly cpuSeconds: number;
-  readonly slowedWrites?: number;
 }
 
 /** The person or program that gives a command. */

@@ -9,7 +9,8 @@ import { logClusterEvent } from '../log/cluster-events.js';
 import type { Logger } from '../log/log.js';
 import { type Prober, probeMember } from './probe.js';
 
-export interface ControlEnvParts extends Required<Pick<ControlEnv, 'adopt' | 'misplaced' | 'figures'>> {
+export interface ControlEnvParts
+  extends Required<Pick<ControlEnv, 'adopt' | 'misplaced' | 'figures' | 'slowedWrites'>> {
   readonly registry: Registry;
   readonly arena: NativeArena;
   readonly log: Logger;
@@ -62,6 +63,7 @@ export function daemonControlEnv(parts: ControlEnvParts): ControlEnv {
     setFence: (deadlineMs) => arena.setFence(Math.floor(deadlineMs)),
     setLeaseOverdue: (atMs) => arena.setLeaseOverdue(Math.floor(atMs)),
     figures: parts.figures,
+    slowedWrites: parts.slowedWrites,
     adopt,
     misplaced,
     log: (event, details) => logClusterEvent(log, event, details),

@@ -157,6 +157,7 @@ export class Daemon implements NodeState {
       adopt: (view) => this.#adopt(view),
       misplaced: (why) => this.#onMisplaced(why),
       // The registry's folder, which has the pid file, may have been deleted together with the lease.
+      slowedWrites: () => this.#supervisor.report().slowedWrites,
       figures: () => ({ ...arena.stats(), cpuSeconds: this.#supervisor.report().cpuSeconds, workers: config.workers }),
       leased: () => this.#writePidFile(),
     });

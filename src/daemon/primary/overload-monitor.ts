@@ -26,7 +26,7 @@ export class OverloadMonitor {
   #look(): void {
     const { rf, next, isFilling = false, members } = this.plane.view;
     const isMoving = next !== undefined || isFilling || members.some((member) => standingOf(member) === 'returning');
-    const { slowedWrites = 0 } = this.supervisor.report();
+    const { slowedWrites } = this.supervisor.report();
     const before = this.#detector.full;
     this.#detector.look({ workers: this.supervisor.pressures, slowedWrites, rf, isMoving });
     const { full } = this.#detector;

@@ -400,8 +400,5 @@ export class Supervisor {
 
 function addReports(a: WorkerReport, b: WorkerReport): WorkerReport {
   const names = Object.keys(NO_REPORT) as (keyof WorkerReport)[];
-  return Object.fromEntries(names.map((name) => [name, (a[name] ?? 0) + (b[name] ?? 0)])) as Record<
-    keyof WorkerReport,
-    number
-  >;
+  return Object.fromEntries(names.map((name) => [name, a[name] + b[name]])) as Record<keyof WorkerReport, number>;
 }

@@ -105,6 +105,7 @@ class NodeWorker {
     this.#core = new WorkerCore({
       self: { ...self, incarnation: arena.incarnation },
       onPartition: config.onPartition,
+      throttlesWrites: config.throttleWrites,
       rebalanceBytesPerSecond: config.rebalanceRate,
       native: this.#native,
       dropDelayMs: DROP_DELAY_MS,
@@ -130,7 +131,7 @@ class NodeWorker {
       log: (event, details) => {
         logClusterEvent(log, event, details);
         if (event === 'writes-lost') this.#tellLoss(details);
-        if (event === 'pulled') tell({ kind: 'pulled', peer: Number(details.peer) });
+        if (event === 'pulled' && details.isComplete) tell({ kind: 'pulled', peer: Number(details.peer) });
       },
     });
     const users =

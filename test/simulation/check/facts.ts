@@ -16,6 +16,8 @@ export interface Condition {
   /** Some node had a fault, with or without a copy of the key. */
   readonly hasAnyFault?: boolean;
   readonly hasSlowCopy?: boolean;
+  /** The leader slows writers down to the pace of a node that is too slow for them. */
+  readonly isThrottled?: boolean;
   /** A node with a copy was cut off from other nodes. */
   readonly hasIsolatedCopy?: boolean;
   /** The largest difference between two nodes' clocks so far. */

@@ -41,6 +41,8 @@ function mayFail(call: Operation, facts: Facts): boolean {
     excuses.allow('brokenConnection', condition.lacksForwarder) ||
     excuses.allow('pausedClient', call.wasPaused === true) ||
     excuses.allow('slowNode', needsSlowNode(call, facts)) ||
+    // In full memories, all clients write the items that keep them full.
+    excuses.allow('heavyWriter', (call.isHeavy ?? facts.isFull) && condition.isThrottled === true) ||
     excuses.allow('laggingCopy', awaitsSlowCopy(call, facts))
   );
 }

@@ -18,6 +18,8 @@ export interface Call extends Span {
   readonly client: number;
   /** The caller's process was paused during the call. */
   readonly wasPaused?: true;
+  /** Its client writes enough to fill a capped link. */
+  readonly isHeavy?: boolean;
   /** It reached only nodes that were cut off. */
   readonly wasCutOff?: true;
 }

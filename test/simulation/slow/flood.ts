@@ -93,8 +93,8 @@ export class Flood {
     this.history.push({ kind: 'get', level: 'primary', outcome, ...this.#callOf(key, beganMs), ...found });
   }
 
-  #callOf(key: string, beganMs: number): Pick<Read, 'key' | 'client' | 'beganMs' | 'endedMs'> {
-    return { key, client: 0, beganMs, endedMs: this.world.schedule.nowMs };
+  #callOf(key: string, beganMs: number): Pick<Read, 'key' | 'client' | 'beganMs' | 'endedMs' | 'isHeavy'> {
+    return { key, client: 0, beganMs, endedMs: this.world.schedule.nowMs, isHeavy: true };
   }
 
   #askNext(turn: number): void {

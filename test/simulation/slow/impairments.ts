@@ -16,7 +16,6 @@ const CAP_SHARE_MAX = 0.8;
 const OVERHEAD_BYTES_PER_MS = 8;
 /** The items that keep memories full are about as many as those of the flood. */
 const FILLED_FACTOR = 2;
-const WIDENED = { afterMs: 3_000, factor: 8 };
 
 interface Victim {
   readonly world: World;
@@ -101,19 +100,6 @@ const floodOf = ({ options }: World): number => FLOOD_BYTES_PER_MS * (options.is
 
 const capMaxOf = (world: World, node: SimNode, way: 'in' | 'out'): number =>
   floodOf(world) * shareOf(world, node, way) * CAP_SHARE_MAX;
-
-/** After a while a capped node gets more than it needs. Returns a function that undoes it. */
-export function widenSoon({ network, schedule }: World, { name }: SimNode): () => void {
-  const caps = (['in', 'out'] as const).flatMap((way) => network.gate(name, way).bottleneck ?? []);
-  const narrow = new Map(caps.map((one) => [one, one.bytesPerMs]));
-  const event = schedule.after(WIDENED.afterMs, () => {
-    for (const one of caps) one.bytesPerMs *= WIDENED.factor;
-  });
-  return () => {
-    event.isCancelled = true;
-    for (const [one, bytesPerMs] of narrow) one.bytesPerMs = bytesPerMs;
-  };
-}
 
 /** As under a cgroup's quota. While `isStarved` is off, another fault has paused the node. */
 function starve({ world: { schedule }, random, node }: Victim, delayMs: number): () => void {

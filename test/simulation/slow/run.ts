@@ -6,7 +6,6 @@ import { checkAbsences, checkBackOff, checkCulprits } from '../check/health.js';
 import { checkLag } from '../check/lag.js';
 import { checkStops } from '../check/stops.js';
 import { DEADLINE_MS, judge, makeClients, type RunResult, START_MS, settle, together } from '../run.js';
-import { replaceTimers } from '../world/application.js';
 import { SimClient } from '../world/client.js';
 import type { Mutations } from '../world/mutations.js';
 import { Random } from '../world/random.js';
@@ -14,7 +13,7 @@ import { Workload } from '../world/workload.js';
 import { World } from '../world/world.js';
 import { Flood } from './flood.js';
 import { describePlot, IMPAIRMENTS, type Impairment, type Plot } from './plots.js';
-import { Stage, Stall } from './stage.js';
+import { runOnStage, Stage, Stall } from './stage.js';
 import { Story } from './story.js';
 
 const PAUSE_MS = 120;
@@ -22,30 +21,9 @@ const BALLAST_MS = 300;
 /** The second number fills the small memories before the story begins. */
 const BALLAST_KEYS = { roomy: 100, full: 1_000 };
 
-export async function simulateSlow(plot: Plot, mutations?: Mutations): Promise<RunResult> {
+export function simulateSlow(plot: Plot, mutations?: Mutations): Promise<RunResult> {
   const world = new World(plot.seed, plot.world, mutations);
-  const restoreTimers = replaceTimers(world.schedule);
-  try {
-    const { problems, operations } = await play(world, plot).catch((error: Error) => {
-      // An assertion or an error of the code under test.
-      return { problems: [error.stack ?? error.message], operations: 0 };
-    });
-    return {
-      seed: plot.seed,
-      problems: [...world.violations, ...problems],
-      counts: undefined,
-      excused: world.excuses.counts,
-      reached: world.reached,
-      faults: describePlot(plot),
-      operations,
-      steps: world.schedule.steps,
-      notes: world.notes,
-      traceHash: world.traceHash(),
-    };
-  } finally {
-    restoreTimers();
-    world.close();
-  }
+  return runOnStage(world, describePlot(plot), () => play(world, plot));
 }
 
 async function play(world: World, plot: Plot): Promise<Pick<RunResult, 'problems' | 'operations'>> {

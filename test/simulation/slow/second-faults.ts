@@ -80,7 +80,7 @@ export const BLOWS: Readonly<Record<SecondFault, Blow>> = {
     const { world } = stage;
     world.membership.replace(node);
     const hasJoined = (): boolean => world.view.members.filter((one) => !one.isJoining).length === world.nodes.length;
-    await stage.expect('the join ends', CHANGE_MS_MAX, hasJoined);
+    await stage.expect('the join ends', stage.allowing(CHANGE_MS_MAX), hasJoined);
   },
   async drain(stage, node) {
     stage.world.membership.drain(node);
@@ -90,9 +90,13 @@ export const BLOWS: Readonly<Record<SecondFault, Blow>> = {
     const { world } = stage;
     const rf = world.view.rf === 2 ? 3 : 2;
     world.factors.ask(rf);
-    await stage.expect(`the factor becomes ${rf}`, CHANGE_MS_MAX, () => world.view.rf === rf);
+    await stage.expect(`the factor becomes ${rf}`, stage.allowing(CHANGE_MS_MAX), () => world.view.rf === rf);
   },
 };
 
 const hasLeft = (stage: Stage, node: SimNode): Promise<void> =>
-  stage.expect(`${node.name} leaves the list`, CHANGE_MS_MAX, () => !stage.memberOf(node) && !stage.world.view.gone);
+  stage.expect(
+    `${node.name} leaves the list`,
+    stage.allowing(CHANGE_MS_MAX, node),
+    () => !stage.memberOf(node) && !stage.world.view.gone,
+  );

@@ -9,15 +9,13 @@ import type { SimClient } from '../world/client.js';
 import { keyInSlot } from '../world/keys.js';
 import { type SimNode, SLOTS } from '../world/node.js';
 import type { Flood } from './flood.js';
-import { impair, narrowToNeed, widenSoon } from './impairments.js';
+import { impair, narrowToNeed } from './impairments.js';
 import { IMPAIRMENTS, type Impairment, type Phase, type Plot } from './plots.js';
 import { BLOWS } from './second-faults.js';
 import { type Stage, Stall } from './stage.js';
 
 /** From the impairment, or the end of the second fault, until calls are quick. */
 const RELIEF_MS_MAX = 30_000;
-/** The time after which the return of a capped node counts as stalled by its link. */
-const STUCK_MS = 20_000;
 /** For a write and a read together. It is below the smallest delay that must lead to a demotion. */
 const QUICK_MS_MAX = 25;
 const QUICK_ROUNDS = 3;
@@ -99,14 +97,12 @@ export class Story {
     const { name } = this.#victim;
     const isRelieved = (): boolean => {
       const member = stage.memberOf(this.#victim);
-      // A return does not end while the link cannot carry its writes. Such a node leads nothing either.
-      const isStuck = kind === 'capped' && member?.state === 'returning' && stage.nowMs > this.#troubledAtMs + STUCK_MS;
-      return member === undefined || member.isDemoted === true || isStuck;
+      return member === undefined || member.isDemoted === true;
     };
     await this.#strike('before the demotion', isDemotedByHand ? 0 : 4_000);
-    await this.#expectRelief(`${name} is demoted`, isRelieved);
+    await stage.expect(`${name} is demoted`, RELIEF_MS_MAX, isRelieved);
     await this.#strike('during the hand-over', 3 * delayMs);
-    await this.#expectRelief('the hand-over ends', () => stage.world.view.next === undefined);
+    await stage.expect('the hand-over ends', RELIEF_MS_MAX, () => stage.world.view.next === undefined);
     await this.#expectQuickCalls();
     if (await this.#strike('while demoted', 3_000)) await this.#expectQuickCalls();
     // Long enough for a node that is still slow to be taken back by mistake.
@@ -152,65 +148,37 @@ export class Story {
     const others = stage.world.nodes.filter((node) => node !== this.#victim);
     const node = plot.target === 'the slow node' ? this.#victim : stage.random.pick(others);
     stage.world.note(`fault ${plot.fault} of ${node.name} ${phase}`);
-    // No change can end while a copy falls further and further behind, unless it removes that copy.
-    const isChange = plot.fault === 'join' || plot.fault === 'factor';
-    const removesOther = (plot.fault === 'drain' || plot.fault === 'death') && node !== this.#victim;
-    const narrow = isChange || removesOther ? widenSoon(stage.world, this.#victim) : undefined;
     await BLOWS[plot.fault](stage, node, this.suspects);
-    narrow?.();
-    if (isChange) narrowToNeed(stage.world, this.#victim);
+    if (plot.fault === 'join' || plot.fault === 'factor') narrowToNeed(stage.world, this.#victim);
+    if (this.#impairment.kind === 'capped') await this.#expectReturns();
     stage.world.note(`the ${plot.fault} of ${node.name} is over`);
     this.#troubledAtMs = stage.nowMs;
     return true;
   }
 
-  async #expectRelief(what: string, isOver: () => boolean): Promise<void> {
+  /** No node is demoted before that, and the capped link may have to carry the items. */
+  async #expectReturns(): Promise<void> {
     const { stage } = this;
-    const endMs = stage.nowMs + RELIEF_MS_MAX;
-    if (isOver() || (await stage.world.schedule.runUntil(stage.nowMs + STUCK_MS / 2, isOver))) return;
-    const narrow = this.#widenIfStuck();
-    if (narrow !== undefined)
-      await stage.expect('a return ends on a wider link', endMs - stage.nowMs, () => !this.#isOtherReturning());
-    narrow?.();
-    await stage.expect(what, endMs - stage.nowMs, isOver);
+    const isBack = (node: SimNode): boolean => {
+      const { state, isBypassed } = stage.memberOf(node) ?? {};
+      return isBypassed || !(state === 'away' || state === 'returning' || (node.isUp && node.isFailingOver()));
+    };
+    await stage.expect('all returns end', stage.allowing(RELIEF_MS_MAX), () => stage.world.nodes.every(isBack));
   }
 
   async #expectQuickCalls(): Promise<void> {
     const { stage } = this;
     for (let inARow = 0; inARow < QUICK_ROUNDS; ) {
       await stage.wait(ROUND_PAUSE_MS);
-      const narrow = this.#widenIfStuck();
-      if (narrow !== undefined) {
-        const leftMs = this.#troubledAtMs + RELIEF_MS_MAX - stage.nowMs;
-        await stage.expect('a return ends on a wider link', leftMs, () => !this.#isOtherReturning());
-        narrow();
-      }
       const tookMs = await this.#gauge();
       inARow = tookMs <= QUICK_MS_MAX ? inARow + 1 : 0;
       if (inARow === 0 && stage.nowMs > this.#troubledAtMs + RELIEF_MS_MAX)
         throw new Stall(`no progress: calls still take ${tookMs.toFixed(0)} ms after ${RELIEF_MS_MAX} ms`);
     }
     stage.world.note(`calls are quick after ${(stage.nowMs - this.#troubledAtMs).toFixed(0)} ms`);
-  }
-
-  /**
-   * A capped node leads while the other copy is away. By the guarantees, that copy's return does not end while the link
-   * cannot carry its writes. So the link is widened until a stuck return is over, as for a change.
-   */
-  #widenIfStuck(): (() => void) | undefined {
-    const { stage, plot } = this;
-    const isStuck = stage.nowMs >= this.#troubledAtMs + STUCK_MS / 2 && this.#isOtherReturning();
-    return this.#impairment.kind === 'capped' && plot.way !== 'in' && isStuck
-      ? widenSoon(stage.world, this.#victim)
-      : undefined;
-  }
-
-  #isOtherReturning(): boolean {
-    const { stage } = this;
-    // A node begins its failover when it hears of the epoch that ends its return.
-    const isReturning = (node: SimNode): boolean =>
-      stage.memberOf(node)?.state === 'returning' || node.seesItselfReturning() || node.isFailingOver();
-    return stage.world.nodes.some((node) => node !== this.#victim && isReturning(node));
+    const slowed = stage.world.nodes.filter((node) => node !== this.#victim && node.slowedWrites > 0);
+    if (this.plot.fault === 'none' && slowed.length > 0)
+      stage.world.violation(`${slowed[0]?.name} has slowed writers for one slow copy, although a demotion helped`);
   }
 
   /** The time to write a key of every slot at `quorum`, and to read them all. Infinity if that fails. */

@@ -43,6 +43,7 @@ export interface ControlledWorld
 
 /** The node that the process runs on. */
 export interface Host {
+  readonly slowedWrites: number;
   readonly world: ControlledWorld;
   readonly name: string;
   readonly member: BaseMember;
@@ -341,6 +342,7 @@ export class ControlProcess {
         node.adoptAll(view);
         this.#relaying?.look();
       },
+      slowedWrites: () => node.slowedWrites,
       misplaced: (why) => node.world.violation(`${node.name} is misplaced: ${why}`),
       log: (event, details) => node.log(`control.${event}`, details),
     };

@@ -75,7 +75,6 @@ export class Moves {
   /** Wraps the native calls of this worker to observe them. */
   watch(node: Named, native: NativeWorker): void {
     const [seal, give] = [native.seal.bind(native), native.give.bind(native)];
-    const sealLagging = native.sealLagging.bind(native);
     const noted = (goal: number, sealed: SlotBits): SlotBits => {
       if (isNoSlot(sealed)) return sealed;
       const { nowMs } = this.world.schedule;
@@ -86,7 +85,6 @@ export class Moves {
       return sealed;
     };
     native.seal = (goal, slots, slotsMax) => noted(goal, seal(goal, slots, slotsMax));
-    native.sealLagging = (goal, slots) => noted(goal, sealLagging(goal, slots));
     native.give = (slots) => {
       const given = give(slots);
       if (!isNoSlot(given)) this.tell({ phase: 'given', source: node.name, receiver: this.#goalOf(given) });

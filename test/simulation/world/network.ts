@@ -30,6 +30,8 @@ export interface End {
 interface Gate {
   delayMs: number;
   bottleneck: Bottleneck | undefined;
+  /** A longer write arrives in parts. */
+  partBytes?: number;
 }
 
 interface Direction {
@@ -302,7 +304,8 @@ class Pipe {
       remoteHost,
       write: (bytes) => {
         if (side.isClosed || this.#isReset || bytes.length === 0) return;
-        side.waiting.push(bytes);
+        const partBytes = side.way.gates.find((gate) => gate.partBytes)?.partBytes ?? bytes.length;
+        for (let at = 0; at < bytes.length; at += partBytes) side.waiting.push(bytes.subarray(at, at + partBytes));
         side.waitingBytes += bytes.length;
         this.#drain(index);
         // The kernel gives up a peer that accepts no bytes for this long.
@@ -329,11 +332,12 @@ class Pipe {
       if (next !== 'fin') side.waitingBytes -= bytes;
       side.lastArrivalMs = Math.max(atMs, side.lastArrivalMs);
       side.underWay.push(next);
-      this.schedule.at(side.lastArrivalMs, () => {
-        const bottleneck = side.way.gates.find((gate) => gate.bottleneck)?.bottleneck;
-        if (bottleneck === undefined) this.#deliver(side, other);
-        else bottleneck.pass(other, bytes, () => this.#deliver(side, other));
-      });
+      const pass = ([gate, ...others]: readonly Gate[]): void => {
+        if (gate === undefined) this.#deliver(side, other);
+        else if (gate.bottleneck === undefined) pass(others);
+        else gate.bottleneck.pass(other, bytes, () => pass(others));
+      };
+      this.schedule.at(side.lastArrivalMs, () => pass(side.way.gates));
     }
   }
 

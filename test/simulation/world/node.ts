@@ -202,6 +202,10 @@ export class SimNode implements Machine {
     });
   }
 
+  get slowedWrites(): number {
+    return this.workers.reduce((sum, { isDead, native }) => sum + (isDead ? 0 : native.connections().slowedWrites), 0);
+  }
+
   get livingWorkers(): number {
     return this.workers.filter(({ isDead }) => !isDead).length;
   }
@@ -357,11 +361,6 @@ export class SimNode implements Machine {
     return !statesOf(worker.native).some((state) => waits.includes(state));
   }
 
-  seesItselfReturning(): boolean {
-    const members = this.workers.flatMap(({ core }) => core.topology?.members ?? []);
-    return members.some(({ name, state }) => name === this.name && state === 'returning');
-  }
-
   isFailingOver(): boolean {
     return this.states().includes(SlotState.FAILING_OVER);
   }
@@ -406,7 +405,7 @@ export class SimNode implements Machine {
     this.#setMs = { wall: 0, mono: 0 };
     const arena = addon.create({
       bytes: this.world.options.memoryBytes,
-      valueBytesMax: STORED_BYTES_MAX,
+      valueBytesMax: this.world.options.storedBytesMax ?? STORED_BYTES_MAX,
       nodeName: this.name,
       nodeNumber: this.member.number,
       geometry: { ...GEOMETRY, ...this.world.options.geometry },

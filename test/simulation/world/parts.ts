@@ -35,6 +35,7 @@ export interface WorldOptions {
   readonly memoryBytes: number;
   /** Large memories need larger regions than the small ones of most worlds. */
   readonly geometry?: { readonly regionBytes: number };
+  readonly storedBytesMax?: number;
   /** Clients write more than the memories can hold, so any item may be evicted at any time. */
   readonly isFull: boolean;
   /** An operator sets and removes quotas (quotas.ts). */

@@ -14,6 +14,8 @@ export type Observed = SimWorld & { readonly nodes: readonly SimNode[]; readonly
 
 /** Shorter faults lead to no failover. */
 export const LOOK_MS = 20;
+/** A paused connection makes no further write that would be counted. */
+const THROTTLED_MS = 2_000;
 
 /** A time with one epoch, in which the same nodes had faults. */
 interface Period extends Fates {
@@ -22,6 +24,8 @@ interface Period extends Fates {
   readonly layout: Layout;
   readonly troubled: readonly number[];
   readonly tooSlow: readonly number[];
+  /** The nodes that slow writers down for one of those. */
+  readonly throttling: readonly number[];
   readonly cutOff: readonly number[];
   /** The largest difference between two nodes' clocks until the period's end. */
   skewMs: number;
@@ -35,6 +39,7 @@ export const holdersIn = (layout: Layout, slot: number): number[] => [
 export class Troubles {
   /** The nodes that are too slow for a call's deadline. That is no fault: it excuses failed calls, and nothing else. */
   readonly tooSlow = new Set<number>();
+  readonly #slowed = new Map<SimNode, { readonly slowedWrites: number; readonly atMs: number }>();
   readonly #periods: Period[] = [];
   /** By name: the end of the faults that a node's state does not show. */
   readonly #hinderedUntilMs = new Map<string, number>();
@@ -110,9 +115,21 @@ export class Troubles {
       hasChangedLeader: leaders.size > 1 && layouts.some(({ view }) => view.rf > 2),
       lacksForwarder: forward !== undefined && troubled.length > 0,
       hasSlowCopy: recent.some(({ tooSlow, layout }) => tooSlow.some((one) => holdersIn(layout, slot).includes(one))),
+      isThrottled: recent.some(({ throttling, layout }) =>
+        throttling.some((one) => one === layout.leaderOf(slot) || layout.isPartner(slot, one)),
+      ),
       hasIsolatedCopy: recent.some(({ cutOff, layout }) => cutOff.some((one) => holdersIn(layout, slot).includes(one))),
       skewMs: past.at(-1)?.skewMs ?? 0,
     };
+  }
+
+  #isThrottling(node: SimNode): boolean {
+    const { nowMs } = this.world.schedule;
+    const { slowedWrites } = node;
+    const before = this.#slowed.get(node) ?? { slowedWrites: 0, atMs: -Infinity };
+    const atMs = slowedWrites > before.slowedWrites ? nowMs : before.atMs;
+    this.#slowed.set(node, { slowedWrites, atMs });
+    return nowMs - atMs < THROTTLED_MS;
   }
 
   look(): void {
@@ -126,6 +143,7 @@ export class Troubles {
     const lists = {
       troubled: numbersOf(known.filter((node) => out.includes(node) || this.#isHindered(node))),
       tooSlow: [...this.tooSlow],
+      throttling: this.tooSlow.size === 0 ? [] : numbersOf(known.filter((node) => this.#isThrottling(node))),
       cutOff: numbersOf(cutOff),
       ...this.#fatesOf(known, cutOff),
     };

@@ -101,6 +101,7 @@ export class SimWorker {
     this.core = new WorkerCore({
       self: node.identity,
       onPartition: node.world.options.onPartition,
+      throttlesWrites: !node.world.mutations.has('noThrottle'),
       rebalanceBytesPerSecond: 0,
       native: mutatedNative(this.native, node.installOptions),
       dropDelayMs: node.world.options.dropDelayMs,

@@ -56,7 +56,9 @@ it('a cluster has one finding for all that is full', () => {
     { name: 'b', stats: { overload: { full: ['network'] } } },
     { name: 'c', stats: {} },
   ]);
-  expect(findings).toMatchObject([{ nodes: ['a', 'b'], text: expect.stringMatching(/link of a, b .* from a to c$/) }]);
+  expect(findings).toMatchObject([
+    { nodes: ['a', 'b'], text: expect.stringMatching(/link of a, b .* from a \(to c\)$/) },
+  ]);
 });
 
 const client = (name: string, rate: number) => ({ name, address: '10.0.0.9', rate, requestsPerSecond: rate });

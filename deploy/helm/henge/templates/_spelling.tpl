@@ -18,7 +18,7 @@ settings:
     regionLog, workers, zone, weight, rf, onPartition, leaseTtl, deadTimeout, grace, rejoinWindow, rebalanceRate,
     drainOnStop, shutdownTimeout, farewell, arena, secretFile, users, tlsCert, tlsKey, tlsCa, tlsClientAuth, trustLocal,
     maxConnections, idleTimeout, io, slowThreshold, logLevel, insecure, config, kubernetesAccount,
-    scripts, scriptTimeout, luaLibrary, demoteSlowNodes, quotaFile,
+    scripts, scriptTimeout, luaLibrary, demoteSlowNodes, throttleWrites, quotaFile,
     seeds, url, addressMap, forward, user, password, tlsName, namespace, linkPassword, sourcePassword]
   instead: { maxMemory: settings.memory, maxmemory: settings.memory, replicationFactor: settings.rf, replicas: replicas,
     quotas: quotas }

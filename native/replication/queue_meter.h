@@ -1,0 +1,70 @@
+// Tells from round trips whether a queue stands on a connection, and how many bytes the connection delivers in a time.
+//
+// Distance adds a constant to every round trip, and after a stall they fall. Only more input than the connection
+// carries makes them grow. So a queue *stands* when round trips have left their base, and then stay well above the
+// shortest one since. That is CoDel's test (RFC 8289), with a target that follows a step in latency.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+
+namespace henge {
+
+class QueueMeter {
+ public:
+  // A round trip is late if it exceeds the base by this. Busy processes and paced streams cause less.
+  static constexpr uint64_t LATE_MS = 50;
+
+  // `wasAlone`: the request was sent when nothing else was under way.
+  void measure(uint64_t roundTripMs, bool wasAlone, uint64_t nowMs) {
+    // One such request may have met a stall.
+    if (wasAlone) baseMs_ = std::exchange(aloneMs_, roundTripMs);
+    baseMs_ = std::min(baseMs_, roundTripMs);
+    busyMs_ += std::min(nowMs - std::min(nowMs, heardAtMs_), roundTripMs);
+    heardAtMs_ = nowMs;
+    if (busyMs_ > RATE_MS) {
+      busyMs_ /= 2;
+      bytes_ /= 2;
+    }
+    if (roundTripMs > baseMs_ + LATE_MS) return measureLate(roundTripMs, nowMs);
+    grownSinceMs_ = lowestLateMs_ = UINT64_MAX;
+  }
+  void addDelivered(size_t bytes) { bytes_ += bytes; }
+
+  bool isStanding(uint64_t nowMs) const { return nowMs < standsUntilMs_; }
+  // The caller knows of a queue that round trips do not show.
+  void keepStanding(uint64_t nowMs) { standsUntilMs_ = nowMs + STANDS_MS; }
+  bool isLate() const { return lowestLateMs_ != UINT64_MAX; }
+  uint64_t heardAtMs() const { return heardAtMs_; }
+  // The bytes under way at which the queue is so long. Needs a measurement.
+  size_t bytesFor(uint64_t queueMs) const { return bytes_ * (baseMs_ + queueMs) / (busyMs_ + 1); }
+
+ private:
+  static constexpr uint64_t GROWTH_MS = 100;
+  static constexpr uint64_t INTERVAL_MS = 200;
+  // Senders that are held back empty the queue now and then, and would fill it at once if they were let go.
+  static constexpr uint64_t STANDS_MS = 3'000;
+  // The rate is a mean over about so much of the time in which something was under way.
+  static constexpr uint64_t RATE_MS = 1'000;
+
+  void measureLate(uint64_t roundTripMs, uint64_t nowMs) {
+    // The connection may have narrowed.
+    if (!isLate() && !isStanding(nowMs)) bytes_ = busyMs_ = 0;
+    lowestLateMs_ = std::min(lowestLateMs_, roundTripMs);
+    grownSinceMs_ = roundTripMs > lowestLateMs_ + GROWTH_MS ? std::min(grownSinceMs_, nowMs) : UINT64_MAX;
+    if (isStanding(nowMs) || nowMs - std::min(nowMs, grownSinceMs_) >= INTERVAL_MS) keepStanding(nowMs);
+  }
+
+  uint64_t baseMs_ = UINT32_MAX;
+  uint64_t aloneMs_ = UINT32_MAX;
+  uint64_t heardAtMs_ = 0;
+  uint64_t lowestLateMs_ = UINT64_MAX;
+  uint64_t grownSinceMs_ = UINT64_MAX;
+  uint64_t standsUntilMs_ = 0;
+  uint64_t busyMs_ = 0;
+  size_t bytes_ = 0;
+};
+
+}  // namespace henge

@@ -1,0 +1,46 @@
+/** An overload costs only the excess, and bounds the lag (docs/concepts/guarantees.md#overload). */
+import type { Complaint } from './history.js';
+
+/** The number of the guarantees, and not the code's own constant. */
+export const OVERLOAD_LAG_MS_MAX = 3_000;
+/** Few slots load the nodes unevenly, so not all links can be full. A collapse leaves a third or less. */
+const GOODPUT_MIN = 0.55;
+
+/** A write of a key that has one writer. */
+export interface NumberedWrite {
+  readonly number: number;
+  readonly outcome: 'ok' | 'unknown' | 'failed';
+  readonly endedMs: number;
+}
+
+export interface SteadyFigures {
+  /** The share of the capacity that reached callers in time. */
+  readonly goodput: number;
+  readonly lagMs: number;
+  readonly lightFailures: number;
+}
+
+export function checkSteadyOverload({ goodput, lagMs, lightFailures }: SteadyFigures): Complaint[] {
+  return [
+    ...(goodput < GOODPUT_MIN ? [`only ${Math.round(100 * goodput)} % of the capacity arrived in time`] : []),
+    ...(lagMs > OVERLOAD_LAG_MS_MAX ? [`a replica lagged by ${lagMs} ms`] : []),
+    ...(lightFailures > 0 ? [`${lightFailures} light calls or deletes failed`] : []),
+  ];
+}
+
+/** A key has its last acknowledged write, or one in doubt. A kill may undo those that a replica could still lack. */
+export function checkLastWrite(
+  { key, writes, found }: { key: string; writes: readonly NumberedWrite[]; found: number | undefined },
+  killedAtMs = Infinity,
+): Complaint[] {
+  const source = writes.find(({ number }) => number === found);
+  if (found !== undefined && (source?.outcome ?? 'failed') === 'failed')
+    return [`${key} has the failed write ${found}`];
+  const isSafe = ({ outcome, endedMs }: NumberedWrite): boolean =>
+    outcome === 'ok' && Math.abs(endedMs - killedAtMs) > (endedMs < killedAtMs ? OVERLOAD_LAG_MS_MAX : RESPONSE_MS_MAX);
+  const last = writes.findLast(isSafe)?.number ?? 0;
+  return source?.outcome === 'unknown' || (found ?? 0) >= last ? [] : [`${key} has the write ${found}, not ${last}`];
+}
+
+/** The last responses of a killed node are on their way for so long. */
+const RESPONSE_MS_MAX = 200;

@@ -1,0 +1,188 @@
+/** What a client does when it offers a node more than the link carries, and when it only seems to. */
+import { expect, it } from 'vitest';
+import type { Henge, HengeError } from '../../src/client/index.js';
+import { Story } from './story.js';
+import { Bottleneck } from './world/bottleneck.js';
+import { keyInSlot } from './world/keys.js';
+import { SLOTS } from './world/node.js';
+
+const PAGE = 'x'.repeat(4_000);
+/** A link carries one page in this time. */
+const PAGE_MS = 10;
+const PAGES = Array.from({ length: 600 }, (_, at) => keyInSlot(`page:${at}`, at % SLOTS));
+const ROOMY = { memoryBytes: 16 * 2 ** 20, geometry: { regionBytes: 65_536 }, storedBytesMax: 8_192 };
+
+const pageAt = (at: number): string => PAGES[at % PAGES.length] as string;
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+const failuresOf = (outcomes: readonly string[]): string[] => [...new Set(outcomes.filter((one) => one !== 'ok'))];
+const servedOf = (outcomes: readonly string[]): number => outcomes.filter((one) => one === 'ok').length;
+
+async function begin(options: Parameters<typeof Story.begin>[0] = { nodes: 1, rf: 1 }): Promise<Story> {
+  const story = await Story.begin({ ...ROOMY, ...options });
+  await story.call((cache) =>
+    cache.setMany(
+      PAGES.map((key) => [key, PAGE]),
+      { ack: 'all' },
+    ),
+  );
+  await story.wait(2_000);
+  return story;
+}
+
+function narrow({ world }: Story, ways: readonly ('in' | 'out')[] = ['in', 'out']): void {
+  for (const { name } of world.nodes) {
+    for (const way of ways) {
+      const bottleneck = new Bottleneck(world.schedule, PAGE.length / PAGE_MS);
+      Object.assign(world.network.gate(name, way), { bottleneck, partBytes: 4_500 });
+    }
+  }
+}
+
+/** Makes calls at a fixed rate. Resolves to 'ok' or the error's code for each. */
+async function offer(count: number, pauseMs: number, call: (at: number) => Promise<unknown>): Promise<string[]> {
+  const outcomes: Promise<string>[] = [];
+  for (let at = 0; at < count; at++) {
+    outcomes.push(
+      call(at).then(
+        () => 'ok',
+        ({ code }: HengeError) => code,
+      ),
+    );
+    await sleep(pauseMs);
+  }
+  return Promise.all(outcomes);
+}
+
+async function run<T>(story: Story, calls: (cache: Henge) => Promise<T>): Promise<T> {
+  const { result } = await story.call(calls);
+  if (result instanceof Error) throw result;
+  return result;
+}
+
+it.each<[string, (cache: Henge, at: number) => Promise<unknown>]>([
+  ['reads', (cache, at) => cache.get(pageAt(at))],
+  ['writes', (cache, at) => cache.set(pageAt(at), PAGE)],
+])('%s at five times the capacity fill it, fail unsent, and leave room for small calls', async (_, call) => {
+  using story = await begin();
+  narrow(story);
+  const small = (cache: Henge, at: number): Promise<unknown> =>
+    Promise.all([
+      cache.delete(keyInSlot(`old:${at}`, 1)),
+      cache.invalidateTags(['news']),
+      cache.increment(keyInSlot('n', 2)),
+    ]);
+  const [heavy, light] = await run(story, (cache) =>
+    Promise.all([
+      offer(4_000, PAGE_MS / 5, (at) => call(cache, at)),
+      sleep(2_500).then(() => offer(25, 200, (at) => small(cache, at))),
+    ]),
+  );
+  expect(servedOf(heavy.slice(2_000))).toBeGreaterThan(0.9 * 400);
+  expect([failuresOf(heavy.slice(2_000)), failuresOf(light)]).toEqual([['QUEUE_FULL'], []]);
+  expect(failuresOf(await run(story, (cache) => offer(200, 1.2 * PAGE_MS, (at) => call(cache, at))))).toEqual([]);
+});
+
+it('lists without a deadline are refused as a whole when they pile up', async () => {
+  using story = await begin();
+  narrow(story);
+  const listAt = (at: number): string[] => Array.from({ length: 12 }, (_, item) => pageAt(12 * at + item));
+  const outcomes = await run(story, (cache) => offer(400, 6 * PAGE_MS, (at) => cache.getMany(listAt(at))));
+  expect(failuresOf(outcomes)).toEqual(['QUEUE_FULL']);
+  expect(servedOf(outcomes)).toBeGreaterThan(0.9 * 200);
+});
+
+it.each(['none', 'all'] as const)(
+  'calls on a key keep their order in an overload; older nodes: %s',
+  async (olderNodes) => {
+    using story = await begin({ nodes: 2, olderNodes });
+    narrow(story);
+    story.connect({});
+    const { random } = story.world;
+    const calls: { key: string; written?: number; read?: number; outcome?: string }[] = [];
+    const make = async (cache: Henge, at: number): Promise<void> => {
+      const call: (typeof calls)[number] = { key: keyInSlot('hot', random.below(6)) };
+      calls.push(call);
+      const options = { deadlineMs: random.pick([600, 1_000, 5_000]) };
+      const kind = random.pick(['get', 'get', 'delete', 'small', 'large', 'large', 'large']);
+      if (kind !== 'get') call.written = kind === 'delete' ? 0 : at + 1;
+      if (kind === 'delete') await cache.delete(call.key, options);
+      else if (kind !== 'get') await cache.set(call.key, `${at + 1}`.padEnd(kind === 'large' ? 5_000 : 0), options);
+      else call.read = Number((await cache.get(call.key, { ...options, read: 'quorum' })) ?? 0);
+    };
+    const outcomes = await run(story, (cache) => offer(3_000, 2, (at) => make(cache, at)));
+    expect(outcomes).toContain('QUEUE_FULL');
+    const wrong = calls.filter(({ key, read }, at) => {
+      const isOwn = (place: number): boolean => calls[place]?.key === key && calls[place]?.written !== undefined;
+      const last = outcomes.findLastIndex((outcome, place) => place < at && outcome === 'ok' && isOwn(place));
+      return read !== undefined && read > 0 && (read - 1 < last || outcomes[read - 1] === 'QUEUE_FULL');
+    });
+    expect(wrong).toEqual([]);
+  },
+);
+
+it('bursts that can finish in time are no overload', async () => {
+  using story = await begin();
+  narrow(story);
+  const burst = (cache: Henge) => Promise.all(PAGES.slice(0, 88).map((key) => cache.get(key)));
+  const outcomes = await run(story, (cache) =>
+    Promise.all([offer(10, 1_000, () => burst(cache)), offer(500, 20, () => cache.has(pageAt(0)))]),
+  );
+  expect(failuresOf(outcomes.flat())).toEqual([]);
+});
+
+it('bursts of writes that a replica carries in the end are not failed', async () => {
+  using story = await begin({ nodes: 2 });
+  story.world.network.direction('n1', 'n2').bytesPerMs = PAGE.length / PAGE_MS;
+  const burst = (cache: Henge) => Promise.all(PAGES.slice(0, 280).map((key) => cache.set(key, PAGE)));
+  expect(failuresOf(await run(story, (cache) => offer(8, 2_000, () => burst(cache))))).toEqual([]);
+});
+
+it.each([150, 600])('nodes that move %i ms away are no overload', async (delayMs) => {
+  using story = await begin({ nodes: 2 });
+  const { schedule, network, nodes } = story.world;
+  schedule.after(1_000, () => Object.assign(network.gate('n1', 'in'), { delayMs }));
+  const outcomes = await run(story, (cache) =>
+    offer(2_500, 2, (at) => cache.set(pageAt(at), PAGE, { deadlineMs: 1_500 })),
+  );
+  expect([failuresOf(outcomes), nodes.map(({ slowedWrites }) => slowedWrites)]).toEqual([[], [0, 0]]);
+});
+
+it('a list of small values takes few round trips on a far link', async () => {
+  using story = await begin();
+  story.world.network.gate('n1', 'in').delayMs = 20;
+  await run(story, (cache) => offer(8, 30, () => cache.has(pageAt(0))));
+  const keys = Array.from({ length: 20_000 }, (_, at) => keyInSlot(`none:${at}`, at % SLOTS));
+  expect((await story.call((cache) => cache.getMany(keys))).tookMs).toBeLessThan(20 * 20);
+});
+
+it('reads send no items to the stand-ins of a node that is away', async () => {
+  using story = await begin({ nodes: 3 });
+  const [away, ...others] = story.world.nodes;
+  away?.stop(true, () => {});
+  await story.wait(5_000);
+  const items = (): number[] => others.map(({ arena }) => arena.stats().items);
+  const before = items();
+  await run(story, (cache) => offer(3, 500, () => cache.getMany(PAGES)));
+  expect(items()).toEqual(before);
+});
+
+it('a returning node is sent the items that were touched meanwhile, but not those that it got as writes', async () => {
+  using story = await begin({ nodes: 2 });
+  const { world } = story;
+  const [leader, returning] = world.nodes;
+  returning?.crash(true);
+  await story.wait(5_000);
+  narrow(story);
+  returning?.start();
+  await story.wait(500);
+  const change = (cache: Henge, at: number) =>
+    at % 10 === 0 ? cache.touch(pageAt(at), '1h') : cache.set(pageAt(at), `${at}`);
+  expect(failuresOf(await run(story, (cache) => offer(PAGES.length, 1, (at) => change(cache, at))))).toEqual([]);
+  await story.wait(30_000);
+  const legs = world.notes.flatMap((note) => /caught-up.*"items":(\d+)/.exec(note)?.[1] ?? []);
+  expect(Number(legs[0])).toBeLessThan(PAGES.length / 2);
+  leader?.crash(true);
+  await story.wait(5_000);
+  const values = await run(story, (cache) => cache.getMany(PAGES));
+  expect(values.filter((value, at) => value !== (at % 10 === 0 ? PAGE : `${at}`))).toEqual([]);
+});
