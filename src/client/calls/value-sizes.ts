@@ -28,6 +28,11 @@ export class ValueSizes {
     return Math.min(first, Math.max(READS_USUAL * (1 + roundTripMs), known / 2));
   }
 
+  /** So many reads may be in flight without being measured. */
+  lightReadsMax(nowMs: number): number {
+    return nowMs - this.#recordedAt < EVIDENCE_MS / 2 ? this.#known / 2 : 0;
+  }
+
   #knownAt(nowMs: number): number {
     return nowMs - this.#recordedAt < EVIDENCE_MS ? this.#known : Math.min(this.#known, READS_USUAL);
   }

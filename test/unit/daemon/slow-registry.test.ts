@@ -1,7 +1,9 @@
 /** A registry that is too slow to respond in time gets fewer requests, and more time for a sign-in. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
+import { syncBuiltinESMExports } from 'node:module';
 import type { AddressInfo } from 'node:net';
+import timers from 'node:timers/promises';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
 import { EtcdError, EtcdGateway } from '../../../src/daemon/registry/etcd/gateway.js';
@@ -10,13 +12,19 @@ import { EtcdWatch } from '../../../src/daemon/registry/etcd/watch.js';
 import { type KubernetesApi, KubernetesError } from '../../../src/daemon/registry/kubernetes/api.js';
 import { follow } from '../../../src/daemon/registry/kubernetes/stream.js';
 
-const { sleep } = vi.hoisted(() => ({ sleep: (ms: number) => new Promise((resolve) => setTimeout(resolve, ms)) }));
-vi.mock('node:timers/promises', () => ({ setTimeout: sleep }));
-vi.mock('../../../src/system/clock.js', () => ({ monotonicMs: () => Date.now() }));
+const sleep = (ms?: number) => new Promise<never>((resolve) => setTimeout(resolve, ms));
 
+// Test files share their modules, so none may be mocked.
 beforeEach(() => {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] });
-  return () => vi.useRealTimers();
+  const real = timers.setTimeout;
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date', 'hrtime'] });
+  timers.setTimeout = sleep;
+  syncBuiltinESMExports();
+  return () => {
+    vi.useRealTimers();
+    timers.setTimeout = real;
+    syncBuiltinESMExports();
+  };
 });
 
 const TIMEOUT_MS = 5_000;

@@ -80,6 +80,8 @@ export class Window {
   #calmAt = 0;
   #sweepAt = 0;
   #isDue = false;
+  /** Reads without a ticket have used up the window since it was last idle, so it may grow. */
+  #isFilledByLight = false;
   /** Made once, since each call gets a copy with its own key. */
   #shedError: HengeError | undefined;
   #lateError: HengeError | undefined;
@@ -96,6 +98,7 @@ export class Window {
 
   /** Takes a call whose frame is written. False: it waits. `steadyMs` is a recent time. */
   admit(call: Call, bulk: Bulk | undefined, deadlineMs: number, steadyMs: number): boolean {
+    if (this.#isLight(call, bulk, steadyMs)) return true;
     if (this.isOverloaded) this.#endOverloadIfCalm(steadyMs);
     const isHeldUp = isKeyed(call.opcode) && this.waiting.holdsUp(call);
     if (!isKeyed(call.opcode) || (bulk === undefined && !isHeldUp && !this.isOverloaded)) return true;
@@ -113,6 +116,20 @@ export class Window {
     this.deadlines.start();
     this.#sendSoon();
     return false;
+  }
+
+  /**
+   * A ticket adds an eighth to the processor time of a small read. So a list's reads go without one while all requests
+   * in flight would fit into the window, which such values have just passed.
+   */
+  #isLight({ opcode }: Call, bulk: Bulk | undefined, steadyMs: number): boolean {
+    if (this.isEngaged || opcode !== Opcode.GET || bulk?.sizes === undefined || bulk.isShed) return false;
+    const { sizes } = bulk;
+    const { inFlight } = this.sender;
+    if (sizes.meanBytes > SMALL_BYTES || steadyMs - this.#usedAt >= IDLE_MS) return false;
+    if (inFlight >= sizes.lightReadsMax(steadyMs)) return false;
+    this.#isFilledByLight ||= inFlight * sizes.meanBytes >= this.#size.bytes;
+    return inFlight * sizes.meanBytes < this.#size.bytes;
   }
 
   /** An admitted call has entered the batch. */
@@ -136,6 +153,7 @@ export class Window {
     lane.cost -= ticket.cost;
     lane.inFlight--;
     this.#cost -= ticket.cost;
+    this.#isFilledByLight &&= this.#cost > 0;
     if (this.waiting.count > 0) this.#sendSoon();
     if (!ticket.fetchesValue) return;
     lane.reads--;
@@ -286,7 +304,7 @@ export class Window {
     lane.measure(latencyMs);
     if (bulk === undefined && latencyMs - this.#queueOf(call).baseMs > SLOW_SHARE * ticket.deadlineMs)
       this.#noteTrouble(ticket.deadlineMs, receivedAt);
-    this.#size.isUsedUp = this.waiting.count > 0;
+    this.#size.isUsedUp = this.waiting.count > 0 || this.#isFilledByLight;
     this.#size.delivered(lane, bytes, call.batchedAt, receivedAt);
   }
 
