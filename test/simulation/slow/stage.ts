@@ -72,7 +72,6 @@ export async function runOnStage(
       traceHash: world.traceHash(),
     };
   } finally {
-    console.log('LONG', world.seed, faults.join(), world.schedule.nowMs | 0);
     restoreTimers();
     world.close();
   }

@@ -487,6 +487,7 @@ describe('many keys at once', () => {
     await begin(3, { rf: 2 });
     const keys = Array.from({ length: 5_000 }, (_, i) => `many:${i}`);
     await client.setMany(keys.map((key) => [key, key] as const));
+    cluster.disturb('c', (frame) => (isGet(frame) ? 'ignore' : 'serve'));
     const reads = client.getMany(keys);
     await until(() => cluster.server('c').seen.some((frame) => isGet(frame) && !isWarm(frame)));
     await cluster.server('c').stop();
