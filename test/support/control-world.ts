@@ -160,6 +160,7 @@ export class ControlWorld implements ControlledWorld {
 }
 
 export class WorldNode implements Host {
+  readonly slowedWrites = 0;
   /** The topologies that the workers received, in order. */
   readonly adopted: TopologyView[] = [];
   /** Its only worker hangs if it is paused. */

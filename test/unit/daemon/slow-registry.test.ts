@@ -12,7 +12,7 @@ import { EtcdWatch } from '../../../src/daemon/registry/etcd/watch.js';
 import { type KubernetesApi, KubernetesError } from '../../../src/daemon/registry/kubernetes/api.js';
 import { follow } from '../../../src/daemon/registry/kubernetes/stream.js';
 
-const sleep = (ms?: number) => new Promise<never>((resolve) => setTimeout(resolve, ms));
+const sleep = <T = void>(ms?: number) => new Promise<T>((resolve) => setTimeout(() => resolve(undefined as T), ms));
 
 // Test files share their modules, so none may be mocked.
 beforeEach(() => {
