@@ -51,3 +51,5 @@ TEST("wanted items go in growing rounds on a clear link, and rest after a queue"
   wanted.heard(2, 50, 51);
   CHECK(!wanted.isDue(900) && wanted.isDue(1'100) && sendRound(&wanted, 3) == 2'048);
 }
+
+TEST_MAIN
