@@ -110,7 +110,7 @@ export interface ClusterFinding {
     | RegionWarning['code'];
   readonly nodes: readonly string[];
   readonly text: string;
-  /** What is full, in an overload. */
+  /** The resources that are full in an overload. */
   readonly resources?: readonly Resource[];
   /** The error, the clients or the keys behind it. */
   readonly cause?: string;

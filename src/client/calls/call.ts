@@ -109,7 +109,7 @@ export interface FollowUp {
 export class Bulk {
   /** When the deadlines of its requests last began anew. */
   progressAt = Number.NEGATIVE_INFINITY;
-  /** Of its requests and their responses so far. */
+  /** The size of its requests and responses so far. */
   bytes = 0;
   /** Number of its requests that wait for a window. */
   waiting = 0;

@@ -28,7 +28,7 @@ export class ValueSizes {
     return Math.min(first, Math.max(READS_USUAL * (1 + roundTripMs), known / 2));
   }
 
-  /** So many reads may be in flight without being measured. */
+  /** The most reads that may be in flight without being measured. */
   lightReadsMax(nowMs: number): number {
     return nowMs - this.#recordedAt < EVIDENCE_MS / 2 ? this.#known / 2 : 0;
   }

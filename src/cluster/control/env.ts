@@ -63,7 +63,7 @@ export interface ControlEnv {
   workerBeat(): number;
   /** Missing: the node counts as idle and empty. */
   figures?(): NodeFigures;
-  /** Of all workers so far. */
+  /** The writes that all workers have slowed so far. */
   slowedWrites?(): number;
   /** Sets the moment from which on the node takes no writes; 0: never. */
   setFence(deadlineMs: number): void;

@@ -36,7 +36,7 @@ export class StandingQueue {
     if (latencyMs < this.#quickestMs || this.#quickestMs < 0) this.#quickestMs = latencyMs;
   }
 
-  /** Of a request and its response. */
+  /** The mean size of a request with its response. */
   get meanBytes(): number {
     return this.#bytes / Math.max(1, this.#responses);
   }

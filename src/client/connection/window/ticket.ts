@@ -33,7 +33,7 @@ export class Ticket<Lane = unknown> implements Pacing {
     this.fetchesValue = call.opcode === Opcode.GET && (call.flags & RequestFlag.NO_VALUE) === 0;
   }
 
-  /** Of the request and its response. */
+  /** The size of the request with its response. */
   get expectedBytes(): number {
     return Math.ceil(Math.max(this.call.bytes, this.fetchesValue ? this.sizes.meanBytes : 0));
   }

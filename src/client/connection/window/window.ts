@@ -50,7 +50,7 @@ const CALM_MS_MAX = 2_000;
 const SLOW_SHARE = 1 / 2;
 /** Some dozens of small calls. */
 const LANE_BYTES_MIN = 8 * 1_024;
-/** So many bytes are progress. A smaller bulk call that never waits keeps its first deadline. */
+/** Bytes that count as progress. A smaller bulk call that never waits keeps its first deadline. */
 const PROGRESS_BYTES = 32 * 1_024;
 /** Calls of smaller values inherit the window from each other: growing it anew would take much of their time. */
 const SMALL_BYTES = 1_024;
