@@ -60,13 +60,14 @@ function narrow({ network, schedule }: World, { name }: SimNode, { roundTripMs }
 /** A demotion moves the load to other nodes, where the overload begins anew. */
 async function steadyFigures(stage: Stage, load: Load): Promise<SteadyFigures> {
   const { world } = stage;
-  for (let round = 1, { epoch } = world.view; ; round++) {
+  for (let round = 1; ; round++) {
+    const beganMs = stage.nowMs;
     await stage.wait(ONSET_MS);
     const figures = await measure(stage, load);
     if (checkSteadyOverload(figures).length === 0 || round === ROUNDS_MAX) return figures;
     const mayBeDemoted = round === 1 && figures.lagMs > OVERLOAD_LAG_MS_MAX && world.nodes.length > 2;
-    if (!world.excuses.allow('pendingDemotion', mayBeDemoted || world.view.epoch > epoch)) return figures;
-    epoch = world.view.epoch;
+    const wasDemoted = world.demotions.some((demotion) => demotion.beganMs >= beganMs);
+    if (!world.excuses.allow('pendingDemotion', mayBeDemoted || wasDemoted)) return figures;
   }
 }
 
