@@ -56,6 +56,10 @@ const VALUE_SHARE_MAX = 1 / 4;
 const OVERHEAD_BYTES = 384;
 /** Most expired items that are dropped in one step, which then takes a few milliseconds. */
 const EXPIRED_PER_STEP_MAX = 10_000;
+/** A value that takes so long may be large. */
+const OVERDUE_MS = 5;
+/** Age of a fetch that readers may join while events may be missing. Well within SILENCE_MS_MAX. */
+const UNWATCHED_SHARED_MS_MAX = 500;
 
 /** A hot key that does not exist loads its node like any other. */
 const MISSING: Item = { kept: undefined, value: undefined, bytes: 0 };
@@ -111,7 +115,7 @@ export class Near implements Watcher {
   ): Promise<unknown> {
     const item = this.#counted(this.#find(key));
     if (item !== undefined) return this.#valueOf(item, open, hit);
-    const isLarge = mayWait && typeof key === 'string' && this.#large.has(key);
+    const isLarge = mayWait && typeof key === 'string' && this.#mayBeLarge(key);
     return (isLarge ? this.#readLarge(key, ask, hit) : this.read(key, ask)).then((response) => {
       if (!('bytes' in response)) return undefined;
       return open && hasWrapper(response.encoding) ? open(response, false) : this.#decode(response);
@@ -120,18 +124,26 @@ export class Near implements Watcher {
 
   /** A refill serves the reads that its value would have served, had it come at once. */
   async #readLarge(key: string, ask: Ask, hit?: () => void): Promise<Kept | Lease> {
-    const [nowMs, isWatched] = [this.clock(), this.watches(key)];
-    if (this.isBeingWritten?.(key) || (isWatched && (!this.#isWhole || this.#isOutOfTouch(nowMs))))
-      return this.read(key, ask);
-    const joined = this.#large.join(key, isWatched ? this.settings.ttlMs : (this.settings.hotTtlMs ?? 0), nowMs);
-    if (joined === undefined) {
-      const response = this.read(key, ask);
-      this.#large.begin(key, { askedAt: nowMs, response });
-      return response;
-    }
-    const kept = await joined;
-    if (kept !== undefined) hit?.();
-    return kept ?? ask(this.clock() - nowMs);
+    if (this.isBeingWritten?.(key)) return this.read(key, ask);
+    const nowMs = this.clock();
+    const again = (): Promise<Kept | Lease> => ask(this.clock() - nowMs);
+    const joined = this.#large.join(key, { ageMsMax: this.#sharedMsMax(key, nowMs), nowMs }, { hit, again });
+    if (joined !== undefined) return joined;
+    const response = this.read(key, ask);
+    this.#large.begin({ key, askedAt: nowMs, response });
+    return response;
+  }
+
+  #sharedMsMax(key: string, nowMs: number): number {
+    const { ttlMs, hotTtlMs = 0 } = this.settings;
+    if (!this.watches(key)) return hotTtlMs;
+    return this.#isWhole && !this.#isOutOfTouch(nowMs) ? ttlMs : Math.min(ttlMs, UNWATCHED_SHARED_MS_MAX);
+  }
+
+  #mayBeLarge(key: string): boolean {
+    const askedAt = this.#readings.get(key);
+    if (askedAt !== undefined && msSince(askedAt, this.clock()) >= OVERDUE_MS) this.#large.suspect(key);
+    return this.#large.has(key);
   }
 
   async #valueOf(item: Item, open?: (kept: Kept, isKept: boolean) => unknown, hit?: () => void): Promise<unknown> {
@@ -208,7 +220,6 @@ export class Near implements Watcher {
   }
 
   #admit(key: string): Admitted | undefined {
-    if (!this.#isWhole) return undefined;
     const { size, bytes } = this.#items;
     const isFull = size >= this.settings.items || bytes + bytes / size > this.settings.bytesMax;
     // An expired item of the key gives up its own room.
@@ -222,8 +233,8 @@ export class Near implements Watcher {
       const response = await ask();
       this.#large.noteSize(key, 'bytes' in response ? response.bytes.length : 0);
       if (this.#readings.get(key) !== askedAt) return response;
-      if (admitted !== 'hot') return 'bytes' in response ? this.#keep(key, response, admitted === 'trial') : response;
-      this.#keepHot(key, response, askedAt);
+      if (admitted === 'hot') this.#keepHot(key, response, askedAt);
+      else if (this.#isWhole && 'bytes' in response) return this.#keep(key, response, admitted === 'trial');
       return response;
     } finally {
       if (this.#readings.get(key) === askedAt) this.#readings.delete(key);
@@ -231,16 +242,23 @@ export class Near implements Watcher {
   }
 
   /** Forgets a key, because it is being written, or was. */
-  forget(key: Key): void {
+  forget(key: Key, isOwnWrite = true): void {
     if (this.#items.size + this.#readings.size + this.#large.size + (this.#hot?.size ?? 0) === 0) return;
     const text = typeof key === 'string' && !LONE_SURROGATE.test(key) ? key : textOf(key);
     this.#items.delete(text);
     this.#readings.delete(text);
     this.#large.forget(text);
+    if (isOwnWrite) this.#large.overtake(text);
     this.#hot?.forget(text);
   }
 
+  /** This client clears keys. */
   clear(): void {
+    this.#large.overtake();
+    this.#forgetAll();
+  }
+
+  #forgetAll(): void {
     this.#items.clear();
     this.#readings.clear();
     this.#large.clear();
@@ -248,19 +266,19 @@ export class Near implements Watcher {
   }
 
   happened(_kind: number, key: Buffer): void {
-    this.forget(key);
+    this.forget(key, false);
   }
 
   heard(at: Moment): void {
     // A node drops events that a paused client does not read, and may report that only after this confirmation.
-    if (this.#isOutOfTouch(this.clock())) this.clear();
+    if (this.#isOutOfTouch(this.clock())) this.#forgetAll();
     this.#heardAt = at;
     this.#dropExpired();
   }
 
   gap(isWhole: boolean): void {
     this.#isWhole = isWhole;
-    this.clear();
+    this.#forgetAll();
   }
 
   blocked(error: HengeError): void {

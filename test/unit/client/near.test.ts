@@ -192,3 +192,46 @@ describe('the memory of the near cache', () => {
     expect(await Promise.all(['old', 'new'].map(isKept))).toEqual([false, true]);
   });
 });
+
+describe('the readers of a value that is slow to come', () => {
+  const LARGE = 'x'.repeat(40_000);
+  const MISS = { isTaken: false, condition: undefined };
+  let asked: ((response: Kept | typeof MISS) => void)[];
+  beforeEach(() => {
+    asked = [];
+  });
+  const readEvery = (ms: number, length: number) =>
+    Array.from({ length }, () => {
+      nowMs += ms;
+      return near.get('key', () => new Promise((resolve) => asked.push(resolve)), undefined, undefined, true);
+    });
+
+  it.each([
+    ['before its size is known', true],
+    ['in a failover', false],
+  ])('share a fetch %s', async (_, isWhole) => {
+    near.gap(isWhole);
+    const reads = readEvery(10, 20);
+    expect(asked).toHaveLength(2);
+    for (const respond of asked) respond(keptOf(LARGE, { isFromLeader: isWhole }));
+    expect(new Set(await Promise.all(reads))).toEqual(new Set([LARGE]));
+    expect(await isKept('key')).toBe(isWhole);
+  });
+
+  it('share only a recent fetch while events may be missing', () => {
+    near.gap(false);
+    readEvery(100, 8);
+    expect(asked).toHaveLength(3);
+  });
+
+  it('read again after a miss, unless they would see their own later write', async () => {
+    for (const isWritten of [false, true]) {
+      const reads = readEvery(10, 3);
+      if (isWritten) near.forget('key');
+      for (const respond of asked.splice(0)) respond(MISS);
+      await new Promise(setImmediate);
+      for (const respond of asked.splice(0)) respond(keptOf('later'));
+      expect(await reads[2]).toBe(isWritten ? undefined : 'later');
+    }
+  });
+});
