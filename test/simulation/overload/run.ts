@@ -66,7 +66,8 @@ async function steadyFigures(stage: Stage, load: Load): Promise<SteadyFigures> {
     const figures = await measure(stage, load);
     if (checkSteadyOverload(figures).length === 0 || round === ROUNDS_MAX) return figures;
     const mayBeDemoted = round === 1 && figures.lagMs > OVERLOAD_LAG_MS_MAX && world.nodes.length > 2;
-    const wasDemoted = world.demotions.some((demotion) => demotion.beganMs >= beganMs);
+    // After a promotion the copy is slow again, and gets its time anew.
+    const wasDemoted = world.demotions.some((one) => (one.endedMs < Infinity ? one.endedMs : one.beganMs) >= beganMs);
     if (!world.excuses.allow('pendingDemotion', mayBeDemoted || wasDemoted)) return figures;
   }
 }

@@ -45,6 +45,11 @@ export class StandingQueue {
     return this.#ms === 0 ? 0 : this.#bytes / this.#ms;
   }
 
+  /** How long responses have been late. */
+  get lateForMs(): number {
+    return this.#periodAt - (this.#late?.sinceMs ?? this.#periodAt);
+  }
+
   /** The latency of a request that is sent behind so many. */
   msBehind(requests: number): number {
     return (requests * this.#ms) / Math.max(1, this.#responses);

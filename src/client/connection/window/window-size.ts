@@ -25,6 +25,8 @@ const OVERLOAD_QUEUE_MS = 150;
 export const IDLE_MS = 1_000;
 /** If the smallest window does not help for so long, the delay is distance. */
 const STUCK_MS = 10_000;
+/** The same for a large delay in an overload. The queues from before the overload drain within this time. */
+const OVERLOAD_STEP_MS = 5_000;
 
 /** Requests that take equally long without a queue. */
 interface Kind {
@@ -56,8 +58,9 @@ export class WindowSize {
     const latencyMs = nowMs - sentAt;
     const queueMs = this.isOverloaded ? OVERLOAD_QUEUE_MS : QUEUE_MS;
     // A request in the smallest window met no queue of this client's. If each client took the queue of the others for
-    // distance, they would drive it up in turns. So only a large step counts at once.
-    const isStep = latencyMs > 2 * kind.baseMs + queueMs || nowMs - this.#wideAt > STUCK_MS;
+    // distance, they would drive it up in turns. So only a large step counts soon.
+    const stepMs = this.isOverloaded ? OVERLOAD_STEP_MS : 0;
+    const isStep = nowMs - this.#wideAt >= (latencyMs > 2 * kind.baseMs + queueMs ? stepMs : STUCK_MS);
     if (latencyMs < kind.baseMs || (this.bytes === BYTES_MIN && sentAt >= this.#wideAt && isStep))
       kind.baseMs = latencyMs;
     if (this.bytes > BYTES_MIN) this.#wideAt = nowMs;

@@ -48,6 +48,8 @@ const CALM_SHARE = 1 / 5;
 const CALM_MS_MAX = 2_000;
 /** A call is slow if it queues for this share of its deadline on the way. */
 const SLOW_SHARE = 1 / 2;
+/** A queue that has stood for so many deadlines is no burst, and must not grow until deletes fail in it. */
+const LASTING = { deadlines: 2, share: 3 / 4 };
 /** Some dozens of small calls. */
 const LANE_BYTES_MIN = 8 * 1_024;
 /** Bytes that count as progress. A smaller bulk call that never waits keeps its first deadline. */
@@ -227,7 +229,8 @@ export class Window {
       const isWhole = call.pacing === undefined && call.attempts === 0 && !call.isPart && !call.is(Mark.SHORTENED);
       if (isWhole) deadlineMs = Math.min(deadlineMs, call.deadlineAt - call.sentAt);
     }
-    return queue.msBehind(queued) >= deadlineMs;
+    const isLasting = queue.lateForMs > LASTING.deadlines * deadlineMs;
+    return queue.msBehind(queued) >= (isLasting ? LASTING.share : 1) * deadlineMs;
   }
 
   #noteTrouble(forMs: number, steadyMs: number): void {
@@ -395,7 +398,11 @@ export class Window {
   #shed(place: Place, nowMs: number): void {
     const { call, bulk, lane } = place.ticket;
     this.waiting.remove(place);
-    if (bulk === undefined) lane.noteShed(nowMs);
+    if (bulk === undefined) {
+      lane.noteShed(nowMs);
+      // Shedding empties the line, which is no sign of calm.
+      this.#noteTrouble(CALM_MS_MAX, this.deadlines.steady.at(nowMs));
+    }
     this.#shedError ??= shedError();
     call.fail(this.#shedError);
   }
