@@ -8,20 +8,15 @@ import type { Kept, Lease } from '../calls/response.js';
 const LARGE_BYTES = 32 * 1_024;
 /** More large values than this are not hot. */
 const KEYS_MAX = 256;
-const EXPIRED: Lease = { isTaken: false, condition: undefined };
 
 interface Refill {
-  readonly key: string;
   readonly askedAt: number;
   readonly response: Promise<Kept | Lease>;
-  /** This client has written the key since. Its earlier readers must not read again, behind that write. */
-  isOvertaken?: boolean;
 }
 
 export class LargeReads {
-  /** The keys whose last value was large or is overdue, each with its read in flight, unless the key has changed. */
+  /** The keys whose last value was large, each with its read in flight, unless the key has changed since. */
   readonly #refills = new Map<string, Refill | undefined>();
-  readonly #inFlight = new Set<Refill>();
 
   has(key: string): boolean {
     return this.#refills.size > 0 && this.#refills.has(key);
@@ -38,39 +33,20 @@ export class LargeReads {
     if (this.#refills.size > KEYS_MAX) this.#refills.delete(this.#refills.keys().next().value as string);
   }
 
-  begin(refill: Refill): void {
-    if (this.#inFlight.size >= KEYS_MAX) return;
-    this.#refills.set(refill.key, refill);
-    this.#inFlight.add(refill);
-    const end = (): void => {
-      this.#inFlight.delete(refill);
-      if (this.#refills.get(refill.key) === refill) this.forget(refill.key);
-    };
+  begin(key: string, refill: Refill): void {
+    this.#refills.set(key, refill);
+    const end = (): void => void (this.#refills.get(key) === refill && this.forget(key));
     refill.response.then(end, end);
   }
 
-  /** Undefined if no refill is young enough. Calls `again` if its response would not have been a hit now. */
-  join(
-    key: string,
-    { ageMsMax, nowMs }: { readonly ageMsMax: number; readonly nowMs: number },
-    { hit, again }: { readonly hit: (() => void) | undefined; readonly again: () => Promise<Kept | Lease> },
-  ): Promise<Kept | Lease> | undefined {
+  /** Undefined if no refill is young enough. Resolves to undefined if its response would not have been a hit now. */
+  join(key: string, ageMsMax: number, nowMs: number): Promise<Kept | undefined> | undefined {
     const refill = this.#refills.get(key);
     if (refill === undefined || nowMs - refill.askedAt >= ageMsMax) return undefined;
     return refill.response.then(
-      (it) => {
-        if (!('bytes' in it) || it.ttlMs <= nowMs - refill.askedAt) return refill.isOvertaken ? EXPIRED : again();
-        hit?.();
-        return it;
-      },
-      (error) => (refill.isOvertaken ? Promise.reject(error) : again()),
+      (it) => ('bytes' in it && it.ttlMs > nowMs - refill.askedAt ? it : undefined),
+      () => undefined,
     );
-  }
-
-  /** This client writes the key, or without one, any keys. */
-  overtake(key?: string): void {
-    if (this.#inFlight.size === 0) return;
-    for (const refill of this.#inFlight) refill.isOvertaken ||= key === undefined || refill.key === key;
   }
 
   forget(key: string): void {
@@ -82,6 +58,6 @@ export class LargeReads {
   }
 
   get size(): number {
-    return this.#refills.size + this.#inFlight.size;
+    return this.#refills.size;
   }
 }

@@ -126,12 +126,15 @@ export class Near implements Watcher {
   async #readLarge(key: string, ask: Ask, hit?: () => void): Promise<Kept | Lease> {
     if (this.isBeingWritten?.(key)) return this.read(key, ask);
     const nowMs = this.clock();
-    const again = (): Promise<Kept | Lease> => ask(this.clock() - nowMs);
-    const joined = this.#large.join(key, { ageMsMax: this.#sharedMsMax(key, nowMs), nowMs }, { hit, again });
-    if (joined !== undefined) return joined;
-    const response = this.read(key, ask);
-    this.#large.begin({ key, askedAt: nowMs, response });
-    return response;
+    const joined = this.#large.join(key, this.#sharedMsMax(key, nowMs), nowMs);
+    if (joined === undefined) {
+      const response = this.read(key, ask);
+      this.#large.begin(key, { askedAt: nowMs, response });
+      return response;
+    }
+    const kept = await joined;
+    if (kept !== undefined) hit?.();
+    return kept ?? ask(this.clock() - nowMs);
   }
 
   #sharedMsMax(key: string, nowMs: number): number {
@@ -242,23 +245,16 @@ export class Near implements Watcher {
   }
 
   /** Forgets a key, because it is being written, or was. */
-  forget(key: Key, isOwnWrite = true): void {
+  forget(key: Key): void {
     if (this.#items.size + this.#readings.size + this.#large.size + (this.#hot?.size ?? 0) === 0) return;
     const text = typeof key === 'string' && !LONE_SURROGATE.test(key) ? key : textOf(key);
     this.#items.delete(text);
     this.#readings.delete(text);
     this.#large.forget(text);
-    if (isOwnWrite) this.#large.overtake(text);
     this.#hot?.forget(text);
   }
 
-  /** This client clears keys. */
   clear(): void {
-    this.#large.overtake();
-    this.#forgetAll();
-  }
-
-  #forgetAll(): void {
     this.#items.clear();
     this.#readings.clear();
     this.#large.clear();
@@ -266,19 +262,19 @@ export class Near implements Watcher {
   }
 
   happened(_kind: number, key: Buffer): void {
-    this.forget(key, false);
+    this.forget(key);
   }
 
   heard(at: Moment): void {
     // A node drops events that a paused client does not read, and may report that only after this confirmation.
-    if (this.#isOutOfTouch(this.clock())) this.#forgetAll();
+    if (this.#isOutOfTouch(this.clock())) this.clear();
     this.#heardAt = at;
     this.#dropExpired();
   }
 
   gap(isWhole: boolean): void {
     this.#isWhole = isWhole;
-    this.#forgetAll();
+    this.clear();
   }
 
   blocked(error: HengeError): void {

@@ -224,14 +224,11 @@ describe('the readers of a value that is slow to come', () => {
     expect(asked).toHaveLength(3);
   });
 
-  it('read again after a miss, unless they would see their own later write', async () => {
-    for (const isWritten of [false, true]) {
-      const reads = readEvery(10, 3);
-      if (isWritten) near.forget('key');
-      for (const respond of asked.splice(0)) respond(MISS);
-      await new Promise(setImmediate);
-      for (const respond of asked.splice(0)) respond(keptOf('later'));
-      expect(await reads[2]).toBe(isWritten ? undefined : 'later');
-    }
+  it('read again after a miss', async () => {
+    const reads = readEvery(10, 3);
+    for (const respond of asked.splice(0)) respond(MISS);
+    await new Promise(setImmediate);
+    for (const respond of asked.splice(0)) respond(keptOf('later'));
+    expect(await reads[2]).toBe('later');
   });
 });
