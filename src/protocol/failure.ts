@@ -21,3 +21,10 @@ export function rootReasonOf(error: unknown): string {
   const { code, cause } = Object(error) as NodeJS.ErrnoException;
   return code === 'UNREACHABLE' && cause !== undefined ? rootReasonOf(cause) : reasonOf(error);
 }
+
+/** A wrong password, certificate or kind of port; a user without the right; an option that the nodes lack. */
+export function isDueToSettings(error: unknown): boolean {
+  const { code, cause } = Object(error) as { code?: unknown; cause?: { code?: unknown } };
+  // A node that refuses the handshake counts as unreachable, with the refusal as the cause.
+  return code === 'PROTOCOL' || code === 'REFUSED' || code === 'UNSUPPORTED' || cause?.code === 'PROTOCOL';
+}

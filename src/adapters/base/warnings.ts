@@ -10,7 +10,7 @@
  * that it does not know. Next.js loads this file in its edge runtime too, so it imports only types.
  */
 import type { HengeErrorCode } from '../../index.js';
-import { rootReasonOf } from '../../protocol/failure.js';
+import { isDueToSettings, rootReasonOf } from '../../protocol/failure.js';
 
 export type WarningCode = `HENGE_${string}`;
 
@@ -32,8 +32,6 @@ const OUTAGE_CODES: readonly unknown[] = [
   'QUEUE_FULL',
   'CLOSED',
 ] satisfies HengeErrorCode[];
-/** A wrong password, certificate or kind of port; a user without the right; an option that the nodes lack. */
-const SETTINGS_CODES: readonly unknown[] = ['PROTOCOL', 'REFUSED', 'UNSUPPORTED'] satisfies HengeErrorCode[];
 const FOREIGN_CODES: readonly unknown[] = ['CORRUPT_VALUE', 'WRONG_TYPE', 'NOT_A_NUMBER'] satisfies HengeErrorCode[];
 const REFUSAL_CODES: readonly unknown[] = [
   'VALUE_TOO_LARGE',
@@ -68,9 +66,8 @@ export class Warnings {
 
   /** With `isOpening`, the error comes from making the client, so it cannot concern one entry. */
   failed(error: unknown, isOpening = false): void {
-    const { code, cause } = Object(error) as { code?: unknown; cause?: { code?: unknown } };
-    // A node that refuses the handshake counts as unreachable, with the refusal as the cause.
-    if (SETTINGS_CODES.includes(code) || cause?.code === 'PROTOCOL') this.#badSettings(error);
+    const { code } = Object(error) as { code?: unknown };
+    if (isDueToSettings(error)) this.#badSettings(error);
     else if (OUTAGE_CODES.includes(code)) this.#outage(error);
     else if (code === 'VALUE_TOO_LARGE') this.once('HENGE_VALUE_TOO_LARGE', TOO_LARGE);
     else if (isOpening) this.#badSettings(error);

@@ -6,6 +6,7 @@ import { queueMicrotask } from './timers.js';
 const IS_RETRYABLE = {
   INVALID_ARGUMENT: false,
   INVALID_KEY: false,
+  INVALID_VALUE: false,
   VALUE_TOO_LARGE: false,
   NOT_A_NUMBER: false,
   OVERFLOW: false,
@@ -39,6 +40,7 @@ const IS_RETRYABLE = {
 /**
  * - `INVALID_ARGUMENT`: the call can never work: a wrong option, `set(key, undefined)`, a value that cannot be stored.
  * - `INVALID_KEY`: an empty key or channel name, or one longer than 65,535 bytes.
+ * - `INVALID_VALUE`: the loader of getOrSet returned a value that fails `validate`. `cause` has a schema's issues.
  * - `VALUE_TOO_LARGE`: the value exceeds the limit of the cluster or of `largeValues`, or is too large when
  * decompressed.
  * - `NOT_A_NUMBER`: the value to increment is not an integer.

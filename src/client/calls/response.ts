@@ -60,6 +60,8 @@ export interface Count<N extends number | bigint> {
 export interface Lease {
   /** Another caller is loading the value. */
   readonly isTaken: boolean;
+  /** The token is the version of an item, and not that of a missing key. */
+  readonly hasItem?: boolean;
   /**
    * Condition for storing the loaded value, so that it replaces no newer write. Undefined: the client cannot tell
    * whether the key has changed, and must not store the value.
@@ -340,7 +342,7 @@ function leaseOf(bytes: Buffer, at: number): Lease {
   // A node that gives no lease sends a token that lasts 1 ms, and that says nothing of the key.
   if (!isFound && ttlMs === 1) return { isTaken, condition: undefined };
   if (ttlMs !== undefined && (isFound || ttlMs !== Number.POSITIVE_INFINITY)) {
-    return { isTaken, condition: { ifVersion: readVersion(bytes, at + RESPONSE_HEADER_BYTES) } };
+    return { isTaken, condition: { ifVersion: readVersion(bytes, at + RESPONSE_HEADER_BYTES) }, hasItem: isFound };
   }
   // There is no token if replicas responded, or if the user may only read.
   return { isTaken, condition: (hints & Hint.DEGRADED) === 0 ? { ifAbsent: true } : undefined };

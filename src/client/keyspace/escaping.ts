@@ -24,6 +24,7 @@ export function escapingOperations(parts: Parts, prefix: string): KeyOperations 
       }
     }) as unknown as M;
   const getStream = escaping(stored.getStream);
+  const getOrSetMany = escaping(stored.getOrSetMany, unchanged);
   return {
     prefix,
     addressOf: (key) => stored.addressOf(escapeBraces(key)),
@@ -36,6 +37,7 @@ export function escapingOperations(parts: Parts, prefix: string): KeyOperations 
     delete: escaping(stored.delete),
     touch: escaping(stored.touch),
     getOrSet: escaping(stored.getOrSet),
+    getOrSetMany: (keys, load, options, note) => getOrSetMany(keys, load, options, note, escapeBraces),
     increment: escaping(stored.increment),
     incrementEntry: escaping(stored.incrementEntry),
     decrement: escaping(stored.decrement),

@@ -27,7 +27,8 @@ import { explain } from '../explain/explain.js';
 import type { Explanation } from '../explain/explanation.js';
 import type { ByteSource } from '../large/write-stream.js';
 import type { Loader } from '../loading/flight.js';
-import type { GetOrSetOptions } from '../loading/options.js';
+import type { BatchLoader, GetOrSetManyOptions, GetOrSetOptions } from '../loading/options.js';
+import type { TypeCheck } from '../loading/validation.js';
 import type { HeldLock, Lock, LockHolder, LockOptions } from '../locks/options.js';
 import type { ReadReport } from '../reading/counts.js';
 import type { ScanOptions } from '../scan/options.js';
@@ -285,12 +286,40 @@ export class Keyspace<V = unknown> {
    * loaded object. A process that has waited for `loadDeadlineMs` runs its own loader.
    * @see GetOrSetOptions for stale values and for a failing cache
    */
+  getOrSet<T extends V | undefined, Loaded = T>(
+    key: Key,
+    load: Loader<Loaded>,
+    options: Omit<GetOrSetOptions<T>, 'validate'> & { readonly validate: TypeCheck<T> },
+  ): Promise<T | (unknown extends Loaded ? never : Extract<Loaded, undefined>)>;
   getOrSet<T extends V | undefined>(
     key: Key,
     load: Loader<T>,
     options?: GetOrSetOptions<T>,
-  ): Promise<T | (unknown extends V ? never : V)> {
-    return this.#calls.getOrSet<T>(key, load, options);
+  ): Promise<T | (unknown extends V ? never : V)>;
+  getOrSet(key: Key, load: Loader<unknown>, options?: GetOrSetOptions): Promise<unknown> {
+    return this.#calls.getOrSet(key, load, options);
+  }
+
+  /**
+   * Like `getOrSet` for each key, but one run of the loader gets all the missing ones. The values are in the order of
+   * the keys, and undefined for a key that the loader has left out. Rejects with the first error of any key.
+   */
+  getOrSetMany<T extends V, K extends Key = string>(
+    keys: Iterable<K> & object,
+    load: BatchLoader<K, unknown>,
+    options: Omit<GetOrSetManyOptions<T, K>, 'validate'> & { readonly validate: TypeCheck<T> },
+  ): Promise<(T | undefined)[]>;
+  getOrSetMany<T extends V, K extends Key = string>(
+    keys: Iterable<K> & object,
+    load: BatchLoader<K, T>,
+    options?: GetOrSetManyOptions<T, K>,
+  ): Promise<(T | (unknown extends V ? never : V) | undefined)[]>;
+  getOrSetMany(
+    keys: Iterable<Key>,
+    load: BatchLoader<Key, unknown>,
+    options?: GetOrSetManyOptions,
+  ): Promise<unknown[]> {
+    return this.#calls.getOrSetMany(keys, load, options);
   }
 
   /**

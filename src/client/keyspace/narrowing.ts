@@ -28,6 +28,7 @@ const CONDITION = /^(if(?!_?(absent|exists|present))|expected|unless|(version|et
 /** Options of Henge's other calls, names that say how a call runs, and names that say who makes it. */
 const HARMLESS: readonly RegExp[] = [
   /^(ttl|keepTtl|stale(For|WhileRevalidate|IfError)|protect|create|initial|ifAbsent|uncounted|values|ex|px)$/i,
+  /^(staleIfSlow|jitter|refresh|batchMax)$/i,
   /timeout|deadline|retr[yi]|^(force|a?sync|batchSize|concurrency)$/i,
   /^(reason|caller|logger|requestId|traceId)$/i,
 ];

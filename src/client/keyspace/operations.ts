@@ -49,6 +49,7 @@ import type { LargeValues } from '../large/large-values.js';
 import type { ByteSource } from '../large/write-stream.js';
 import type { Flights, Loader } from '../loading/flight.js';
 import type { LoadParts } from '../loading/flight-cache.js';
+import { type ListCall, loadList } from '../loading/list.js';
 import type { GetOrSetOptions, LoadSettings } from '../loading/options.js';
 import type { Locks } from '../locks/locks.js';
 import { fullNameOf, type HeldLock, type Lock, type LockHolder, type LockOptions } from '../locks/options.js';
@@ -382,16 +383,25 @@ export class Operations {
   getOrSet<T>(key: Key, load: Loader<T>, options: GetOrSetOptions<T> = {}, note?: ReadNote): Promise<T> {
     try {
       checkKey(key);
-      const fullKey = joinKeys(this.#prefix, key);
-      const near = isForNear(options) ? this.#near?.fresh(fullKey) : undefined;
-      if (near !== undefined && options.tags === undefined) {
-        this.#parts.counts.nearHit(fullKey, note);
-        return Promise.resolve(near.value as T);
-      }
-      return this.#flights.run(fullKey, load, options, this.#prefix, note);
+      const given = options as GetOrSetOptions;
+      return this.#flights.run(joinKeys(this.#prefix, key), load, given, this.#prefix, note) as Promise<T>;
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  async getOrSetMany(
+    keys: Iterable<Key>,
+    load: ListCall['load'],
+    options: ListCall['options'] = {},
+    note?: ReadNote,
+    storedKeyOf = (key: Key): Key => key,
+  ): Promise<unknown[]> {
+    const readAll: ListCall['readAll'] = (tasks, request) => {
+      const call = { prefix: '', isWrite: false, bulk: bulkFor(tasks, options), request };
+      return inBatches(this.#parts.queues, tasks, { ...call, keyOf: ({ key }) => key });
+    };
+    return loadList(this.#flights, { keys, load, options, scope: this.#prefix, note, storedKeyOf, readAll });
   }
 
   async invalidateTags(tags: string | readonly string[], options: InvalidateOptions = {}): Promise<void> {

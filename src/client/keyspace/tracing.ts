@@ -32,7 +32,7 @@ export interface CommandContext {
   readonly namespace?: string;
   /** How the read of one value has ended. */
   outcome?: ReadOutcome;
-  /** The same for `getMany`, as numbers of keys. */
+  /** The same for `getMany` and `getOrSetMany`, as numbers of keys. */
   outcomes?: Partial<Record<ReadOutcome, number>>;
   /** Duration of the loader that `getOrSet` waited for, if it ran in this client. */
   loadSeconds?: number;
@@ -75,6 +75,7 @@ const KEYS = {
   setStream: 'one',
   getStream: 'one',
   getMany: 'many',
+  getOrSetMany: 'many',
   setMany: 'many',
   deleteMany: 'many',
   touchMany: 'many',
@@ -90,7 +91,15 @@ const KEYS = {
 type Command = keyof typeof KEYS;
 
 /** The commands that read values. Their last argument is their options, and some take a note after it. */
-const READS: ReadonlySet<Command> = new Set(['get', 'getEntry', 'getMany', 'getOrSet', 'getStream', 'take']);
+const READS: ReadonlySet<Command> = new Set([
+  'get',
+  'getEntry',
+  'getMany',
+  'getOrSet',
+  'getOrSetMany',
+  'getStream',
+  'take',
+]);
 
 /** The same commands, which publish their calls as those of `client`. */
 export function traced(operations: KeyOperations, client: object): Commands {
@@ -156,8 +165,8 @@ function withOutcome(read: (note: ReadNote) => Promise<unknown>, context: Comman
     if (note.loadSeconds !== undefined) context.loadSeconds = note.loadSeconds;
     if (note.appSeconds !== undefined) context.appSeconds = note.appSeconds;
     if (note.isAppError) context.isAppError = true;
-    if (command === 'getMany')
-      context.outcomes = hasFailed ? { failed: keyCount } : outcomesOf(result as unknown[], note);
+    if (KEYS[command as Command] === 'many')
+      context.outcomes = hasFailed ? { failed: keyCount } : (note.outcomes ?? outcomesOf(result as unknown[], note));
     else context.outcome = hasFailed ? 'failed' : (note.outcome ?? outcomeOf(command, result, note));
   };
   const reading = read(note);

@@ -3,51 +3,44 @@
  *
  * The key's leader decides which process loads, by giving it the lease. The lease also carries the condition for
  * storing the value: the key was not written or deleted while the loader ran.
- *
- * A value that may be used when stale is stored with the time until which it is fresh, and expires only later. The time
- * is of this machine's clock, so clock skew between machines changes how long a value is fresh.
  */
 
-import { isProvisional, RequestFlag, type Version } from '../../protocol/index.js';
+import { RequestFlag, type Version } from '../../protocol/index.js';
 import { abortable } from '../base/abort.js';
-import { HengeError } from '../base/errors.js';
+import type { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { appNow } from '../base/moment.js';
-import { limitAppTime, performance, setTimeout } from '../base/timers.js';
+import { performance, setTimeout } from '../base/timers.js';
 import { type Lease, tokenOf } from '../calls/response.js';
 import type { Tagging } from '../codec/envelope.js';
+import type { Judged } from '../reading/value-resolver.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import { LoadTags } from '../tags/load-tags.js';
 import type { TagRead } from '../tags/marker-read.js';
+import { parseTags } from '../tags/options.js';
 import type { Tags } from '../tags/tags.js';
+import type { Batched } from './batch.js';
 import type { FlightCache } from './flight-cache.js';
 import { LoaderContext } from './loader-context.js';
+import { type LoaderRun, runLoader } from './loader-run.js';
 import { Load } from './nesting.js';
 import type { Loader, LoadSettings } from './options.js';
-import { itemTtlMsOf, loadDeadlineMsOf, revalidateMsOf, type Task, ttlMsOf } from './options.js';
+import { loadDeadlineMsOf, revalidateMsOf, type Task } from './options.js';
 import type { Permits } from './permits.js';
 import type { Renewals } from './renewals.js';
+import { supersede } from './supersede.js';
+import { validateLoaded } from './validation.js';
 
 /** Bounds of the pause between reads of a key that another process loads: an eighth of the time waited so far. */
 const WAIT_MS_MIN = 5;
 export const WAIT_MS_MAX = 500;
 /** Most reads in search of a token that lasts, about 100 ms. Tokens keep changing if a key is deleted all the time. */
 const DOUBT_READS_MAX = 16;
+/** After so many loads of other processes with unusable values, a fill stops waiting. None may ever be usable. */
+const VAIN_LOADS_MAX = 2;
 
 /** The lease if no node could be asked. */
 export const NO_LEASE: Lease = { isTaken: false, condition: undefined };
-
-/** One run of a loader of getOrSet. */
-export interface LoaderRun {
-  /** Start time, as of performance.now(). */
-  readonly startedAt: number;
-  /** How long the loader ran. */
-  readonly seconds: number;
-  /** It ran in the background, behind a stale value. */
-  readonly isRefresh: boolean;
-  /** What the loader threw, or LOAD_DEADLINE. The property exists only if it failed. */
-  readonly error?: unknown;
-}
 
 export interface LoadEvents {
   /** Is called for every loaded value that the cache did not store. */
@@ -89,6 +82,8 @@ export interface Start {
   readonly cacheError?: HengeError;
   /** A refresh in the background, which a stale value does not satisfy. */
   readonly isRefresh?: boolean;
+  /** The caller will take a stale value if the loader is slow. */
+  readonly mayBeLeft?: boolean;
 }
 
 /** The value, or the error of a read. Each caller handles that by its own `onCacheError`. */
@@ -96,6 +91,8 @@ export type Outcome = Filled | { readonly cacheError: unknown };
 
 export interface Filled {
   readonly value: unknown;
+  /** The value after the `validate` of the fill's own task. */
+  readonly output?: unknown;
   /** As in Freshness. */
   readonly plainBytes?: number;
   readonly tagging?: Tagging | undefined;
@@ -110,14 +107,17 @@ interface Previous {
   readonly ended: Promise<unknown>;
 }
 
-export class Fill<T = unknown> {
+export class Fill implements Batched {
   readonly load: Load;
+  onAbort: Batched['onAbort'];
   callers = 0;
   /** The stamp of the read or loader that yields the value; Infinity while that has yet to begin. */
   stamp = Number.POSITIVE_INFINITY;
   /** Undefined until this fill's loader has ended. */
   loadSeconds: number | undefined;
-  #hasLoaderFailed = false;
+  #hasAppFailed = false;
+  #isTelling = false;
+  #addTags: LoadTags['add'] | undefined;
   /** The waits for loaders that have ended, and the start of the present one. */
   #waitedMs = 0;
   #waitsSince: number | undefined;
@@ -133,13 +133,30 @@ export class Fill<T = unknown> {
    */
   constructor(
     private readonly base: FillBase,
-    private readonly task: Task<T>,
+    readonly task: Task,
     private readonly start: Start,
     private readonly isTokenInDoubt: boolean,
   ) {
-    this.load = new Load(base.permits, task.key, task.id);
+    this.load = new Load(base.permits, task, start.isRefresh === true || start.mayBeLeft === true);
     this.#read = start.read;
     this.adopt(start.lease);
+  }
+
+  get isRefresh(): boolean {
+    return this.start.isRefresh === true;
+  }
+
+  /** Only its own loader satisfies it. */
+  get isForced(): boolean {
+    return this.task.options.refresh === true;
+  }
+
+  get loadDeadlineMs(): number {
+    return loadDeadlineMsOf(this.task.options, this.base.settings);
+  }
+
+  get isAborted(): boolean {
+    return this.#controller?.signal.aborted === true;
   }
 
   get signal(): AbortSignal {
@@ -154,11 +171,12 @@ export class Fill<T = unknown> {
 
   /** Whether a caller that fails now does so because of a loader. */
   get isAppAtFault(): boolean {
-    return this.#hasLoaderFailed || this.#waitsSince !== undefined;
+    return this.#hasAppFailed || this.#waitsSince !== undefined;
   }
 
   /** Aborts the loader, if it heeds its signal. */
   abort(reason: unknown): void {
+    if (!this.isAborted) this.onAbort?.(reason);
     this.#controller ??= new AbortController();
     this.#controller.abort(reason);
   }
@@ -182,6 +200,7 @@ export class Fill<T = unknown> {
    */
   async run(previous: Previous | undefined, onEnd: (outcome: Outcome | undefined) => void): Promise<Outcome> {
     let outcome: Outcome | undefined;
+    this.task.entry?.setFill(true);
     // The first caller joins meanwhile: a nested load must be known as such when it asks for a permit.
     await undefined;
     try {
@@ -193,6 +212,7 @@ export class Fill<T = unknown> {
       return outcome;
     } finally {
       this.load.end();
+      this.task.entry?.setFill(false);
       if (!this.#isLeaseOver && !this.#lease.isTaken) this.#tell(RequestFlag.GIVE_BACK);
       onEnd(outcome);
     }
@@ -200,43 +220,55 @@ export class Fill<T = unknown> {
 
   /** Reads the key until it has a value, or until this fill may load it: then the result is undefined. */
   async #awaitLease(): Promise<Outcome | undefined> {
-    const { options } = this.task;
-    const { cache, settings, stamps } = this.base;
-    const staleMsMax = this.start.isRefresh ? 0 : revalidateMsOf(options);
+    const { task, isRefresh, loadDeadlineMs } = this;
+    const { cache, stamps } = this.base;
+    const staleMsMax = isRefresh ? 0 : revalidateMsOf(task.options);
     const beganAt = performance.now();
-    for (let readCount = 0; ; readCount++) {
+    for (let readCount = 0, vainCount = 0; ; readCount++) {
       const waitedMs = performance.now() - beganAt;
-      const mayLoad = !this.#lease.isTaken || waitedMs >= loadDeadlineMsOf(options, settings);
+      const mayLoad = !this.#lease.isTaken || waitedMs >= loadDeadlineMs || vainCount >= VAIN_LOADS_MAX;
       const isInDoubt = this.isTokenInDoubt && readCount < DOUBT_READS_MAX;
       if (!mayLoad || (isInDoubt && readCount > 1)) {
         this.stamp = Number.POSITIVE_INFINITY;
-        const paused = pause(Math.min(WAIT_MS_MAX, Math.max(WAIT_MS_MIN, waitedMs / 8)));
-        await this.#waitFor(this.load.holderOf(this.token), paused);
+        const pauseMs = Math.min(WAIT_MS_MAX, Math.max(WAIT_MS_MIN, waitedMs / 8));
+        const paused = mayLoad ? undefined : task.entry?.batcher.pause(pauseMs);
+        await this.#waitFor(this.load.holderOf(this.token), paused ?? pause(pauseMs), mayLoad);
       }
-      this.stamp = ++stamps.last;
-      this.#read = nextRead(this.base, this.task);
-      const found = await cache.again(this.task, this.#read.markers).catch((cacheError: unknown) => ({ cacheError }));
+      if (!this.isForced) this.stamp = ++stamps.last;
+      const found = await this.#readAgain().catch((cacheError: unknown) => ({ cacheError }));
       if ('cacheError' in found) return found;
+      const { token } = this;
       if ('isTaken' in found) {
-        const isNew = tokenOf(found) !== this.token;
         this.adopt(found);
-        if (isInDoubt && isNew) continue;
-        if (!this.#lease.isTaken || waitedMs >= loadDeadlineMsOf(options, settings)) return undefined;
-      } else if (Date.now() - found.freshUntil < staleMsMax && !(found.isStale && this.start.isRefresh)) return found;
+        if (isInDoubt && this.token !== token) continue;
+        if (!this.#lease.isTaken || waitedMs >= loadDeadlineMs) return undefined;
+      } else if (Date.now() - found.freshUntil < staleMsMax && !(found.isStale && isRefresh)) return found;
       else if (mayLoad) return undefined;
-      else this.adopt(await leaseOf(cache, this.task));
+      else {
+        this.adopt(await leaseOf(cache, task));
+        if (found.isUnusable && this.token !== token) vainCount++;
+      }
     }
   }
 
+  #readAgain(): Promise<Judged> {
+    const { base, task } = this;
+    const read = nextRead(base, task);
+    this.#read = this.isForced ? { ...read, markers: undefined } : read;
+    return this.isForced ? base.cache.lease(task, 0, task.deadlineMs) : base.cache.again(task, read.markers);
+  }
+
   /** Waits for `ended`. Meanwhile this fill depends on `other`, if that is a load of this process. */
-  async #waitFor(other: Load | undefined, ended: Promise<unknown>): Promise<void> {
+  async #waitFor(other: Load | undefined, ended: Promise<unknown>, isPending = false): Promise<void> {
     if (other !== undefined) {
       this.load.checkMayWaitFor(other);
       this.load.waitFor(other);
     }
     if (other !== undefined || this.#lease.isTaken) this.#waitsSince = appNow();
+    this.task.entry?.setPending(isPending);
     try {
       await abortable(ended, this.signal);
+      this.task.entry?.setPending(true);
     } finally {
       this.#endWait(appNow());
       if (other !== undefined) this.load.stopWaitingFor(other);
@@ -250,15 +282,16 @@ export class Fill<T = unknown> {
 
   async #loadAndStore(): Promise<Outcome> {
     const { base, task, load } = this;
-    if (this.#lease.isTaken) this.adopt({ isTaken: false, condition: this.#lease.condition });
+    if (this.#lease.isTaken) this.adopt({ ...this.#lease, isTaken: false });
     this.stamp = Number.POSITIVE_INFINITY;
-    const { scope, deadlineMs } = task;
-    const expectsTags = task.tags !== undefined || this.start.hadTags === true;
+    const { scope, deadlineMs, options, entry } = task;
+    const expectsTags = options.tags !== undefined || this.start.hadTags === true;
     const tags = new LoadTags(base, { scope, deadlineMs, sentBefore: this.#read.sentBefore, expectsTags }, task.tags);
     const endRenewal = base.renewals.add(() => {
       // The loaders that hold all permits may wait for another process, whose loaders in turn wait for this lease.
       this.#tell(base.permits.isStuck(load) ? RequestFlag.GIVE_BACK : RequestFlag.RENEW);
       tags.renew();
+      base.permits.tick(load);
     });
     try {
       try {
@@ -267,138 +300,70 @@ export class Fill<T = unknown> {
       } catch (cacheError) {
         return { cacheError };
       }
-      const permit = base.permits.acquire(load);
-      if (permit !== undefined) {
-        this.#waitsSince = appNow();
-        await permit;
+      this.#addTags = tags.add;
+      this.#waitsSince = appNow();
+      const value = await (entry === undefined ? runLoader(this) : entry.load(this, tags.add));
+      this.#hasAppFailed = true;
+      const output = options.validate === undefined ? value : await validateLoaded(options.validate, value, task.key);
+      if (entry !== undefined && typeof options.tags === 'function' && output !== undefined) {
+        const own = parseTags(options.tags(output, entry.key));
+        if (own.length > 0) tags.add(own);
       }
-      const value = await this.#runLoader(tags);
+      this.#hasAppFailed = false;
       const ending = tags.end();
       const stamped = ending !== undefined && 'then' in ending ? await ending : ending;
-      const error = stamped?.error;
-      if (error === undefined) await this.#store(value, stamped?.tagging, tags);
-      else if (!(error instanceof HengeError)) throw error;
-      else if (value !== undefined) base.unstored(task.key, error);
-      return { value, tagging: stamped?.tagging, isLoaded: true, stampError: error };
+      const filled = { value, output, tagging: stamped?.tagging, isLoaded: true, stampError: stamped?.error };
+      const { cacheError } = this.start;
+      this.#isLeaseOver = await supersede(base, { task, filled, lease: this.#lease, tags, cacheError });
+      return filled;
     } finally {
       endRenewal();
     }
   }
 
-  /**
-   * Runs the loader, which has its permit, with a deadline. When that passes, the loader's signal fires and the callers
-   * get an error.
-   */
-  #runLoader(tags: LoadTags): Promise<T> {
-    const { base, task, load } = this;
-    // All callers may have left while the loader waited for its permit.
-    if (this.#controller?.signal.aborted) {
-      base.permits.release(load);
-      throw this.#controller.signal.reason;
-    }
-    this.stamp = ++base.stamps.last;
-    const deadlineMs = loadDeadlineMsOf(task.options, base.settings);
-    const isRefresh = this.start.isRefresh === true;
-    const startedAt = appNow();
-    this.#waitsSince ??= startedAt;
-    return new Promise((resolve, reject) => {
-      const end = (hasFailed: boolean, result: unknown): void => {
-        if (this.loadSeconds !== undefined) return;
-        cancelLimit();
-        const endedAt = appNow();
-        const seconds = (endedAt - startedAt) / 1_000;
-        this.#endWait(endedAt);
-        this.#hasLoaderFailed = hasFailed;
-        this.loadSeconds = seconds;
-        load.leave();
-        base.permits.release(load);
-        if (hasFailed) reject(result);
-        else resolve(result as T);
-        const run = { startedAt, seconds, isRefresh };
-        base.loaderEnded(task.scope, hasFailed ? { ...run, error: result } : run);
-      };
-      const cancelLimit = limitAppTime(() => {
-        const error = new HengeError('LOAD_DEADLINE', `the loader did not end within ${deadlineMs} ms`, {
-          key: task.key,
-        });
-        this.abort(error);
-        end(true, error);
-      }, deadlineMs);
-      load.enter(callLoader, { loader: task.load, context: new LoaderContext(this, tags.add), end });
-    });
+  callLoader(): unknown {
+    const loader = this.task.load as Loader<unknown>;
+    this.noteLoaderStart();
+    return loader(new LoaderContext(this, this.#addTags as LoadTags['add']));
+  }
+
+  loaderEnded(run: LoaderRun): void {
+    this.noteLoaderEnd(run);
+    this.base.loaderEnded(this.task.scope, run);
+  }
+
+  noteLoaderStart(): void {
+    this.stamp = ++this.base.stamps.last;
+  }
+
+  noteLoaderEnd(run: LoaderRun): void {
+    this.#endWait(run.startedAt + 1_000 * run.seconds);
+    this.#hasAppFailed = 'error' in run;
+    this.loadSeconds = run.seconds;
   }
 
   #tell(flag: number): void {
-    if (this.token === undefined) return;
+    // The renewals of a long list may take longer than their interval.
+    if (this.token === undefined || (this.#isTelling && flag === RequestFlag.RENEW)) return;
+    this.#isTelling = this.task.entry !== undefined;
     // A lease that is neither renewed nor given back ends by itself.
-    const told = this.base.cache.lease(this.task.key, flag).catch(() => undefined);
+    const end = (): void => {
+      this.#isTelling = false;
+    };
+    const told = this.base.cache.lease(this.task, flag).then(end, end);
     void this.task.background?.add(told);
-  }
-
-  /**
-   * Stores a loaded value if the key has not changed since the loader began. If the cache does not store the value, the
-   * only effect is that the next caller loads again.
-   * @throws errors that are the caller's own mistake
-   */
-  #store(value: T, tagging: Tagging | undefined, tags: LoadTags): Promise<unknown> | undefined {
-    const { options } = this.task;
-    const ttlMs = ttlMsOf(options, value, this.base.settings);
-    if (ttlMs === undefined) return undefined;
-    const { condition } = this.#lease;
-    if (condition === undefined) {
-      const why = 'the leader of this key could not be reached, or gave no fill lease';
-      this.base.unstored(this.task.key, this.start.cacheError ?? new HengeError('NOT_READY', why));
-      return undefined;
-    }
-    const { protect, deadlineMs } = options;
-    const ttl = itemTtlMsOf(options, ttlMs);
-    const freshUntil = ttl === ttlMs ? undefined : Date.now() + ttlMs;
-    const ifVersion = this.token;
-    // A key in doubt refuses a fill above level `one`. At `one` the value is cached, and loses against absent copies.
-    const ack = ifVersion && isProvisional(ifVersion) ? 'one' : options.ack;
-    const write = ifVersion
-      ? { ifVersion, ttl, protect, ack, deadlineMs }
-      : { ifAbsent: true, ttl, protect, ack, deadlineMs };
-    const stored = this.base.cache.store(this.task.key, value, freshUntil, write, tagging).then(
-      () => {
-        // The key has a new value, which has ended the lease.
-        this.#isLeaseOver = true;
-      },
-      (error: unknown) => {
-        if (!(error instanceof HengeError) || error.code === 'INVALID_ARGUMENT') throw error;
-        this.base.unstored(this.task.key, error);
-      },
-    );
-    const marked = tags.finishMarkers(protect ? ttl : 0);
-    return marked === undefined ? stored : Promise.all([stored, marked]);
-  }
-}
-
-interface LoaderCall<T> {
-  readonly loader: Loader<T>;
-  readonly context: Parameters<Loader<T>>[0];
-  end(hasFailed: boolean, result: unknown): void;
-}
-
-/** A query builder runs when its `then` is called, so that happens in the load's async context too. */
-function callLoader<T>({ loader, context, end }: LoaderCall<T>): void {
-  const fail = (error: unknown): void => end(true, error);
-  try {
-    Promise.resolve(loader(context)).then((value) => end(false, value), fail);
-  } catch (error) {
-    fail(error);
   }
 }
 
 /** For a read of the key that begins now. */
-export const nextRead = <T>({ tags }: FillBase, task: Task<T>): KeyRead => ({
+export const nextRead = ({ tags }: FillBase, task: Task): KeyRead => ({
   sentBefore: tags.loadStamps.sent,
   markers: task.tags && [],
 });
 
 /** Asks for the lease of a key whose value is stale. */
-export const leaseOf = <T>(cache: FlightCache, { key, deadlineMs }: Task<T>): Promise<Lease> =>
-  cache.lease(key, 0, deadlineMs).catch(() => NO_LEASE);
+export const leaseOf = (cache: FlightCache, task: Task): Promise<Lease> =>
+  cache.lease(task, 0, task.deadlineMs).catch(() => NO_LEASE);
 
 /** `keepsProcess`: the timer keeps the process alive. */
 export const pause = (ms: number, keepsProcess = true): Promise<void> =>

@@ -1,9 +1,10 @@
 /** The requests of getOrSet: a read that asks for the fill lease, the lease's upkeep, and the write. Keys are whole. */
 
 import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
+import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { type Draft, ReadFlag, ResultKind } from '../calls/call.js';
-import { putSetOptions } from '../calls/extras.js';
+import { putSetOptions, putVersion } from '../calls/extras.js';
 import { readFlags } from '../calls/options.js';
 import type { Lease } from '../calls/response.js';
 import { encodeValue, isRedisCollection, withFreshness } from '../codec/codec.js';
@@ -17,10 +18,26 @@ import { SET_OPTIONS, type SetOptions } from '../tags/call-options.js';
 import type { TagRead } from '../tags/marker-read.js';
 import { beginsWith } from '../tags/options.js';
 import type { LoadSettings, Task } from './options.js';
+import { validate } from './validation.js';
 
 /** The parts of a client that getOrSet needs. */
 export interface LoadParts extends ReadParts {
   readonly settings: LoadSettings;
+}
+
+/** A value that the caller cannot decode or does not accept is too stale for any use. */
+export const UNUSABLE: Judged = { value: undefined, freshUntil: Number.NEGATIVE_INFINITY, isUnusable: true };
+
+export const isUndecodable = (error: unknown): boolean => error instanceof HengeError && error.code === 'CORRUPT_VALUE';
+
+/** Adds the output of the call's `validate` to what a read finds. */
+export function validated({ options: { validate: validator } }: Task, read: Promise<Judged>): Promise<Judged> {
+  if (validator === undefined) return read;
+  return read.then(async (found) => {
+    if (!('value' in found)) return found;
+    const result = await validate(validator, found.value);
+    return { ...found, ...('output' in result ? result : UNUSABLE) };
+  });
 }
 
 export class FlightCache {
@@ -33,23 +50,33 @@ export class FlightCache {
     this.#reads = new Reads(parts, requests, '');
   }
 
-  /** The first read of a call. */
-  first<T>({ key, scope, tags, options, deadlineMs: ms }: Task<T>, markers: TagRead[] | undefined): Promise<Judged> {
+  /** The near cache's value, if that may serve the call. */
+  near(key: Key, options: Task['options']): { readonly value: unknown } | undefined {
+    const kept = isForNear(options) && options.refresh !== true ? this.parts.near?.fresh(key) : undefined;
+    return options.tags === undefined || typeof options.tags === 'function' ? kept : undefined;
+  }
+
+  /** The first read of a call. Pass its error to `isUndecodable`, which spares a hit one promise. */
+  first(task: Task, markers: TagRead[] | undefined): Promise<Judged> {
+    const { key, scope, tags, options, deadlineMs: ms } = task;
     const { loadStamps } = this.parts.tags;
-    if (tags === undefined) loadStamps.readAhead(scope, ms);
+    if (options.tags === undefined) loadStamps.readAhead(scope, ms);
     else loadStamps.readAheadTagged(scope, ms);
+    if (options.refresh) return this.again(task, markers);
     const { read, deadlineMs } = options;
-    return this.#read(
-      key,
-      (read ?? deadlineMs ?? tags) === undefined ? undefined : { read, deadlineMs, tags },
-      scope,
-      markers,
-    );
+    const own = (read ?? deadlineMs ?? tags) === undefined ? undefined : { read, deadlineMs, tags };
+    return validated(task, this.#read(key, own, scope, markers));
   }
 
   /** A later read of an open call, from the leader. */
-  again<T>({ key, scope, deadlineMs, tags }: Task<T>, markers: TagRead[] | undefined): Promise<Judged> {
-    return this.#read(key, { read: 'primary', deadlineMs, tags, uncounted: true }, scope, markers);
+  again(task: Task, markers: TagRead[] | undefined): Promise<Judged> {
+    const { key, scope, deadlineMs, tags, bulks } = task;
+    const { queues } = this.parts;
+    const outer = queues.bulk;
+    queues.bulk ??= bulks?.next('read');
+    const found = this.#read(key, { read: 'primary', deadlineMs, tags, uncounted: true }, scope, markers);
+    queues.bulk = outer;
+    return validated(task, found).catch((error) => (isUndecodable(error) ? UNUSABLE : Promise.reject(error)));
   }
 
   /** The value, with the time until which it is fresh. The reads of the named tags' markers are added to `markers`. */
@@ -100,16 +127,17 @@ export class FlightCache {
   }
 
   /** Asks for the key's fill lease. With a flag, its holder renews the lease or gives it back. */
-  lease(key: Key, flag: number, deadlineMs?: number): Promise<Lease> {
+  lease({ key, bulks }: Task, flag: number, deadlineMs?: number): Promise<Lease> {
     const flags = RequestFlag.LEASE | RequestFlag.NO_VALUE | RequestFlag.WANT_META | flag;
     const draft = this.requests.read(key, flags, ResultKind.LEASE, { deadlineMs, read: 'primary' });
     draft.isUnordered = true;
+    draft.bulk = bulks?.next('lease');
     return this.requests.send(draft, undefined);
   }
 
   /** Stores a value that getOrSet loaded. After `freshUntil` it is stale, but still kept. */
   store(
-    key: Key,
+    { key, bulks }: Task,
     value: unknown,
     freshUntil: number | undefined,
     options: SetOptions,
@@ -117,10 +145,21 @@ export class FlightCache {
   ): Promise<unknown> {
     try {
       const draft = this.#draftStore(key, value, freshUntil, options, tagging);
+      draft.bulk = bulks?.next('write');
       return this.requests.send(draft, options);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  /** Deletes one version of the key. Like a fill, that stays in this region. */
+  async remove({ key, deadlineMs, bulks }: Task, version: Version, ack: SetOptions['ack']): Promise<unknown> {
+    const draft = this.requests.write(Opcode.DELETE, key, { ack, deadlineMs });
+    draft.flags |= RequestFlag.LOCAL;
+    draft.resultKind = ResultKind.FOUND;
+    draft.bulk = bulks?.next('write');
+    putVersion(draft, version);
+    return this.requests.send(draft, undefined);
   }
 
   #draftStore(key: Key, value: unknown, freshUntil: number | undefined, options: SetOptions, tagging?: Tagging): Draft {

@@ -3,7 +3,7 @@
  *
  *   call ──▶ read ──▶ fresh ──────────────────────────────▶ value
  *              │      stale, within staleWhileRevalidate ─▶ value, and a flight in the background
- *              │      missing, or too stale ─▶ flight ────▶ value
+ *              │      missing, too stale or bad ▶ flight ─▶ value
  *              │                                 └ fails ─▶ stale, within staleIfError, or the error
  *              └ cache fails ─▶ onCacheError
  *
@@ -18,17 +18,18 @@
  * A caller's signal ends that caller's wait. The flight goes on for the others, and is aborted when no caller is left.
  */
 
-import { isUtf8 } from 'node:buffer';
+import { isDueToSettings, rootReasonOf } from '../../protocol/failure.js';
 import { Purpose } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
 import { addAppTime } from '../base/app-share.js';
 import { backgroundOf, resultOf } from '../base/background.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { performance } from '../base/timers.js';
+import { limitAppTime, performance } from '../base/timers.js';
 import { readFlags } from '../calls/options.js';
 import { tokenOf } from '../calls/response.js';
 import type { Freshness } from '../codec/codec.js';
+import { CORRECTIONS } from '../connection/read-reports.js';
 import type { ReadCounts, ReadNote } from '../reading/counts.js';
 import type { Judged } from '../reading/value-resolver.js';
 import { Requests } from '../requests/requests.js';
@@ -49,13 +50,24 @@ import {
   type Start,
   WAIT_MS_MAX,
 } from './fill.js';
-import { FlightCache, type LoadParts } from './flight-cache.js';
+import { FlightCache, isUndecodable, type LoadParts, UNUSABLE, validated } from './flight-cache.js';
+import { ID_MARK, idOf } from './ids.js';
 import { LastValues } from './last-values.js';
 import { Load } from './nesting.js';
-import { checkLoad, fallbackMsOf, type GetOrSetOptions, type Loader, revalidateMsOf, type Task } from './options.js';
+import {
+  checkLoad,
+  fallbackMsOf,
+  GET_OR_SET_OPTIONS,
+  LIST_OPTIONS,
+  type Loader,
+  revalidateMsOf,
+  slowMsOf,
+  type Task,
+} from './options.js';
 import { Permits } from './permits.js';
 import { Renewals } from './renewals.js';
 import { TransientMap } from './transient-map.js';
+import { validate } from './validation.js';
 
 export type { Loader };
 
@@ -63,7 +75,7 @@ export type { Loader };
 const DOUBT_AFTER_CLEAR_MS = 250;
 
 interface Flight {
-  readonly fill: Pick<Fill, keyof Fill>;
+  readonly fill: Fill;
   readonly outcome: Promise<Outcome>;
   /** The map in which callers find the flight. */
   readonly home: TransientMap<string, Flight>;
@@ -83,6 +95,7 @@ export class Flights {
   readonly #counts: ReadCounts;
   readonly #backoff: Backoff;
   #openCount = 0;
+  #hasWarned = false;
   #clearedAt: number | undefined;
   /** Calls from before the last clear keep their token, so that the clear voids their value. */
   #clearStamp = 0;
@@ -106,32 +119,79 @@ export class Flights {
   }
 
   /** Hot path: a hit costs its read, one `then` and two small objects. */
-  run<T>(given: Key, load: Loader<T>, options: GetOrSetOptions<T>, scope: string, note?: ReadNote): Promise<T> {
-    const base = this.#base;
-    const deadlineMs = checkLoad(load, options, base.settings);
-    const tags = options.tags === undefined ? undefined : parseTags(options.tags);
-    const { signal } = options;
-    if (signal?.aborted) throw abortError(signal);
+  run(key: Key, load: Task['load'], options: Task['options'], scope: string, note?: ReadNote): Promise<unknown> {
+    const kept = this.#base.cache.near(key, options);
+    if (kept !== undefined && options.validate === undefined) {
+      this.#counts.nearHit(key, note);
+      return Promise.resolve(kept.value);
+    }
+    const task = this.taskOf(key, load, options, scope, note, GET_OR_SET_OPTIONS);
+    const read = nextRead(this.#base, task);
+    return resultOf(this.#settle(task, this.#first(task, kept, read), read), options.signal, task.background);
+  }
+
+  /** Begins one key of a list. `found` is its first read. */
+  begin(task: Task): { readonly found: Promise<unknown>; readonly result: Promise<unknown> } {
+    const read = nextRead(this.#base, task);
+    const found = this.#first(task, this.#base.cache.near(task.key, task.options), read);
+    return { found, result: this.#settle(task, found, read) };
+  }
+
+  /** @throws HengeError for a wrong argument */
+  taskOf(
+    given: Key,
+    load: Task['load'],
+    options: Task['options'],
+    scope: string,
+    note: Task['note'],
+    names: object,
+  ): Task {
+    const { settings, stamps } = this.#base;
+    const deadlineMs = checkLoad(load, options, settings, names);
+    const namesTags = options.tags !== undefined && !(typeof options.tags === 'function' && names === LIST_OPTIONS);
+    const tags = namesTags ? parseTags(options.tags) : undefined;
+    if (options.signal?.aborted) throw abortError(options.signal);
     // The caller may reuse its buffer.
     const key = typeof given === 'string' ? given : Buffer.from(given);
-    const background = backgroundOf(options, base.settings);
-    const stamp = base.stamps.last;
-    const task: Task<T> = { key, id: idOf(key), load, options, tags, deadlineMs, scope, stamp, background, note };
-    const read = nextRead(base, task);
-    const result = base.cache.first(task, read.markers).then(
-      (found) => {
-        if (!('freshUntil' in found) || !isFresh(found)) {
-          this.#count(task, found);
-          return this.#miss(task, found, read);
-        }
-        if (found.isKept) this.#counts.nearHit(key, note);
-        if (found.tagging === undefined) base.tags.loadStamps.count(false);
-        if (options.onCacheError === 'stale') this.#lastValues.remember(task.id, found);
-        return found.value;
-      },
-      (error) => this.#withoutCache(task, error),
+    const background = backgroundOf(options, settings);
+    const id = idOf(key);
+    return {
+      key,
+      id,
+      load,
+      options,
+      tags,
+      deadlineMs,
+      scope,
+      stamp: stamps.last,
+      background,
+      note,
+      entry: undefined,
+      bulks: undefined,
+    };
+  }
+
+  #first(task: Task, kept: { readonly value: unknown } | undefined, read: KeyRead): Promise<Judged> {
+    if (kept === undefined) return this.#base.cache.first(task, read.markers);
+    return validated(task, Promise.resolve({ value: kept.value, freshUntil: Infinity, isKept: true }));
+  }
+
+  #settle(task: Task, first: Promise<Judged>, read: KeyRead): Promise<unknown> {
+    return first.then(
+      (found) => this.#decide(task, found, read),
+      (error) => (isUndecodable(error) ? this.#decide(task, UNUSABLE, read) : this.#withoutCache(task, error)),
     );
-    return resultOf(result, signal, background) as Promise<T>;
+  }
+
+  #decide(task: Task, found: Judged, read: KeyRead): unknown {
+    if (!isHit(task, found)) {
+      this.#count(task, found);
+      return this.#miss(task, found, read);
+    }
+    if (found.isKept) this.#counts.nearHit(task.key, task.note);
+    if (found.tagging === undefined) this.#base.tags.loadStamps.count(false);
+    if (task.options.onCacheError === 'stale') this.#lastValues.remember(task.id, found);
+    return outputOf(task, found);
   }
 
   /** For a flight that begins without a read of the key's markers. */
@@ -164,13 +224,14 @@ export class Flights {
   }
 
   /** Reports what the node cannot know of a call's first read, which found no fresh value. */
-  #count<T>(task: Task<T>, found: Judged): void {
-    if ('isTaken' in found && !found.isBroken) return;
+  #count(task: Task, found: Judged): void {
+    if (('isTaken' in found && !found.isBroken) || task.options.refresh) return;
     const { key, options } = task;
     const read = { key, flags: readFlags(options.read, this.#base.settings.readFlags), isKept: found.isKept };
     if ('freshUntil' in found && this.#servesStale(task, found)) {
       if (found.isKept) this.#counts.nearHit(key, undefined);
-    } else if (found.isBroken) this.#counts.unusable(read, Purpose.WAS_BROKEN);
+    } else if (found.isUnusable) this.#counts.unusable(read, CORRECTIONS.absent);
+    else if (found.isBroken) this.#counts.unusable(read, Purpose.WAS_BROKEN);
     else if ('freshUntil' in found) {
       const isDead = found.freshUntil === Number.NEGATIVE_INFINITY;
       this.#counts.unusable(read, isDead ? Purpose.WAS_INVALIDATED : Purpose.WAS_STALE);
@@ -178,24 +239,25 @@ export class Flights {
   }
 
   /** Whether the caller gets the stale value without waiting for a loader. */
-  #servesStale<T>(task: Task<T>, found: Freshness): boolean {
+  #servesStale(task: Task, found: Freshness): boolean {
+    if (task.options.refresh) return false;
     const staleMs = Date.now() - found.freshUntil;
     if (staleMs < revalidateMsOf(task.options)) return true;
     return staleMs < fallbackMsOf(task.options) && this.#backoff.isPaused(task.id, found);
   }
 
-  #miss<T>(task: Task<T>, found: Judged, read: KeyRead): unknown {
+  #miss(task: Task, found: Judged, read: KeyRead): unknown {
     if ('isTaken' in found) return this.#join(task, this.#flightFor(task, { lease: found, read, isMissing: true }));
     if (!this.#servesStale(task, found)) return this.#replace(task, found, read);
     if (!this.#backoff.isPaused(task.id, found)) this.#revalidate(task, found);
-    return servedStale(task, found.value);
+    return servedStale(task, found);
   }
 
-  /** Loads a value in place of one that is invalidated or too stale. */
-  async #replace<T>(task: Task<T>, old: Judged & Freshness, read: KeyRead): Promise<unknown> {
+  /** Loads a value in place of one that is invalidated, too stale or unusable, or that the caller refreshes. */
+  async #replace(task: Task, old: Judged & Freshness, read: KeyRead): Promise<unknown> {
     const { cache, router, tags } = this.#base;
     const { invalidated } = old;
-    const fallback = Date.now() - old.freshUntil < fallbackMsOf(task.options) ? old : undefined;
+    const fallback = Math.max(0, Date.now() - old.freshUntil) < fallbackMsOf(task.options) ? old : undefined;
     const hadTags = (invalidated ?? old.tagging) !== undefined;
     // A call that names tags accepts no value without a stamp.
     const isDead =
@@ -205,45 +267,55 @@ export class Flights {
     const checked = isDead ? cache.versionIfDead(task.key, invalidated, router.now + task.deadlineMs) : undefined;
     if (hadTags || isDead) tags.loadStamps.readNow(task.scope, task.deadlineMs);
     const [lease, version] = await Promise.all([leased, checked]);
-    const isMissing = version !== undefined && version === tokenOf(lease);
-    return this.#join(task, this.#flightFor(task, { lease, read, isMissing, hadTags }), fallback);
+    const isMissing = task.options.refresh === true || (version !== undefined && version === tokenOf(lease));
+    const mayBeLeft = fallback !== undefined && slowMsOf(task.options) < Infinity;
+    return this.#join(task, this.#flightFor(task, { lease, read, isMissing, hadTags, mayBeLeft }), fallback);
   }
 
-  /**
-   * The cache could not be read. Errors of the caller are thrown; for all others `onCacheError` decides. A value that
-   * cannot be decoded is not replaced: a newer client, or one with other settings, may have written it.
-   */
-  async #withoutCache<T>(task: Task<T>, error: unknown, fallback?: Freshness): Promise<unknown> {
+  /** The cache could not be read. Errors of the caller are thrown; for all others `onCacheError` decides. */
+  async #withoutCache(task: Task, error: unknown, fallback?: Freshness): Promise<unknown> {
     const isWrongCall = !(error instanceof HengeError) || error.code.startsWith('INVALID') || error.code === 'CLOSED';
-    const wish = task.options.onCacheError ?? 'load';
-    if (isWrongCall || wish === 'throw') throw error;
-    if (wish === 'stale' && task.tags === undefined && this.#lastValues.has(task.id))
-      return servedStale(task, this.#lastValues.get(task.id)?.value);
+    const { onCacheError, refresh } = task.options;
+    if (isWrongCall || onCacheError === 'throw') throw error;
+    this.#warnOfSettings(error);
+    const mayUseLast = onCacheError === 'stale' && task.tags === undefined && !refresh;
+    const last = mayUseLast ? this.#lastValues.get(task.id) : undefined;
+    const accepted = last && (await accept(task, last));
+    if (accepted !== undefined) return servedStale(task, accepted);
     const start = { lease: NO_LEASE, read: this.#noRead, isMissing: true, cacheError: error };
     return this.#join(task, this.#flightFor(task, start), fallback);
   }
 
+  /** Such an error does not pass by itself, and no caller sees it. */
+  #warnOfSettings(error: HengeError): void {
+    if (this.#hasWarned || !isDueToSettings(error)) return;
+    this.#hasWarned = true;
+    const message = `Henge: getOrSet runs without the cache; check the settings: ${rootReasonOf(error)}`;
+    process.emitWarning(message, { code: 'HENGE_BAD_SETTINGS' });
+  }
+
   /** The flight whose value is new enough for the call. @throws HengeError LOAD_CYCLE */
-  #flightFor<T>(task: Task<T>, start: Start): Flight {
+  #flightFor(task: Task, start: Start): Flight {
     const token = tokenOf(start.lease);
     const waiter = start.isRefresh ? undefined : Load.current;
     waiter?.checkMayLoad(task.id, this.#base.permits);
     const known = (token === undefined ? this.#unleased : this.#leased).get(task.id);
-    if (token === undefined) {
-      return known !== undefined && known.fill.stamp > task.stamp ? known : this.#begin(task, start, false, known);
-    }
+    const { refresh } = task.options;
+    const isLater = known !== undefined && known.fill.stamp > task.stamp && (!refresh || known.fill.isForced);
+    if (token === undefined) return isLater ? known : this.#begin(task, start, false, known);
     if (known === undefined) return this.#begin(task, start, this.#hasJustCleared && task.stamp >= this.#clearStamp);
     const isUnbegun = start.isMissing && known.fill.stamp === Number.POSITIVE_INFINITY;
     if (known.fill.token !== token && !isUnbegun) return this.#begin(task, start, true);
     known.fill.adopt(start.lease);
-    return known;
+    // Of two loads with one token the first to end is stored, so the newer one must wait.
+    return refresh && !isLater ? this.#begin(task, start, false, known) : known;
   }
 
   get #hasJustCleared(): boolean {
     return this.#clearedAt !== undefined && performance.now() - this.#clearedAt < DOUBT_AFTER_CLEAR_MS;
   }
 
-  #begin<T>(task: Task<T>, start: Start, isTokenInDoubt: boolean, previous?: Flight): Flight {
+  #begin(task: Task, start: Start, isTokenInDoubt: boolean, previous?: Flight): Flight {
     const fill = new Fill(this.#base, task, start, isTokenInDoubt);
     const home = fill.token === undefined ? this.#unleased : this.#leased;
     const before = previous && { load: previous.fill.load, ended: previous.outcome.catch(() => undefined) };
@@ -253,11 +325,17 @@ export class Flights {
       flight.isLatest = this.#close(task.id, flight);
       // All callers may have left.
       if (ended === undefined) outcome.catch(() => undefined);
-      else if ('value' in ended) this.#backoff.succeeded(task.id);
+      else if ('value' in ended) this.#succeeded(task, ended, flight.isLatest);
     });
     const flight: Flight = { fill, outcome, home, isLatest: false };
     home.set(task.id, flight);
     return flight;
+  }
+
+  #succeeded({ id, options }: Task, filled: Filled, isLatest: boolean): void {
+    this.#backoff.succeeded(id);
+    const isRemembered = options.onCacheError === 'stale' || (this.#lastValues.size > 0 && this.#lastValues.has(id));
+    if (isLatest && isRemembered) this.#lastValues.remember(id, filled);
   }
 
   /** Lets no more callers join. False: none could any more. */
@@ -265,20 +343,29 @@ export class Flights {
     return flight.home.get(id) === flight && flight.home.delete(id);
   }
 
-  /** `fallback`: the stale value that the caller gets if the flight fails. */
-  async #join<T>(task: Task<T>, flight: Flight, fallback?: Freshness): Promise<unknown> {
+  /** `fallback`: the stale value that the caller gets if the flight fails or is slow. */
+  async #join(task: Task, flight: Flight, fallback?: Freshness): Promise<unknown> {
     const { fill } = flight;
     const { signal, onCacheError } = task.options;
     const waiter = Load.current;
-    let outcome: Outcome;
+    const slowMs = fallback === undefined ? Infinity : slowMsOf(task.options);
+    let outcome: Outcome | undefined;
     if (task.note !== undefined) task.note.outcome = 'loaded';
     const appMsBefore = task.note === undefined ? 0 : fill.appMs;
     fill.callers++;
+    task.entry?.leave();
+    if (slowMs === Infinity) this.#base.permits.urge(fill.load);
     waiter?.waitFor(fill.load);
     void task.background?.add(flight.outcome);
     try {
       signal?.throwIfAborted();
-      outcome = await (signal === undefined ? flight.outcome : abortable(flight.outcome, signal));
+      const awaited = slowMs === Infinity ? flight.outcome : within(flight.outcome, slowMs);
+      outcome = await (signal === undefined ? awaited : abortable(awaited, signal));
+      if (outcome === undefined) {
+        // The caller stays counted, so the load goes on when all others leave.
+        flight.outcome.catch((error: unknown) => this.#reportFailure(task, flight, fallback as Freshness, error));
+        return servedStale(task, fallback as Freshness);
+      }
     } catch (error) {
       if (task.note !== undefined && fallback === undefined) task.note.isAppError = fill.isAppAtFault;
       if (signal?.aborted && --fill.callers === 0) {
@@ -287,7 +374,7 @@ export class Flights {
       }
       if (fallback === undefined) throw error;
       if (!signal?.aborted) this.#reportFailure(task, flight, fallback, error);
-      return servedStale(task, fallback.value);
+      return servedStale(task, fallback);
     } finally {
       if (task.note !== undefined) {
         task.note.loadSeconds = fill.loadSeconds;
@@ -295,47 +382,52 @@ export class Flights {
       }
       waiter?.stopWaitingFor(fill.load);
     }
+    task.entry?.setPending(true);
     if ('cacheError' in outcome) return this.#withoutCache(task, outcome.cacheError, fallback);
     if (onCacheError === 'throw' && outcome.stampError !== undefined) throw outcome.stampError;
     if (onCacheError === 'stale' && flight.isLatest) this.#lastValues.remember(task.id, outcome);
+    const isAccepted = task.options.validate === undefined || task.options.validate === fill.task.options.validate;
+    const accepted = isAccepted ? outcome : await accept(task, outcome);
     const isTagged = outcome.tagging !== undefined || task.tags !== undefined;
     const isNewEnough = outcome.isLoaded === true && fill.stamp > task.stamp;
-    return isTagged && !isNewEnough ? this.#recheck(task, outcome) : outcome.value;
+    return accepted && (!isTagged || isNewEnough) ? outputOf(task, accepted) : this.#recheck(task, accepted);
   }
 
-  /** The value of a flight, if no invalidation has ended it. Otherwise the call begins again. */
-  async #recheck<T>(task: Task<T>, { value, tagging }: Filled): Promise<unknown> {
+  /** The value of a flight, if the call accepts it and no invalidation has ended it. Otherwise it begins again. */
+  async #recheck(task: Task, filled: Filled | undefined): Promise<unknown> {
     const { router, tags, cache, settings } = this.#base;
     const { options, scope } = task;
     let found: Judged;
     let read: KeyRead;
     try {
-      if (tagging !== undefined && (task.tags === undefined || tagging.scope === scope)) {
+      const tagging = filled?.tagging;
+      if (filled && tagging !== undefined && (task.tags === undefined || tagging.scope === scope)) {
         const deadlineAt = router.now + task.deadlineMs;
         const asking = { level: readFlags(options.read, settings.readFlags), deadlineAt, isNear: false };
         const all = [...new Set([...tagging.tags, ...(task.tags ?? [])])];
-        if ((await judge(tagging.moment, tags.ask(tagging.scope, all, asking))) !== 'dead') return value;
+        if ((await judge(tagging.moment, tags.ask(tagging.scope, all, asking))) !== 'dead')
+          return outputOf(task, filled);
       }
       read = nextRead(this.#base, task);
       found = await cache.again(task, read.markers);
     } catch (error) {
       return this.#withoutCache(task, error);
     }
-    return 'freshUntil' in found && isFresh(found) ? found.value : this.#miss(task, found, read);
+    return isHit(task, found) ? outputOf(task, found) : this.#miss(task, found, read);
   }
 
   /** The flight has failed, and a caller gets the stale value instead of the error. */
-  #reportFailure<T>({ id, key }: Task<T>, flight: Flight, stale: Freshness, error: unknown): void {
+  #reportFailure({ id, key }: Task, flight: Flight, stale: Freshness, error: unknown): void {
     if (flight.isFailureReported) return;
     flight.isFailureReported = true;
     this.#backoff.failed(id, stale);
     this.#base.refreshFailed(key, error);
   }
 
-  #revalidate<T>(task: Task<T>, stale: Freshness): void {
-    if (!this.#revalidating.has(task.id) && !this.#base.permits.isBusy) {
+  #revalidate(task: Task, stale: Freshness): void {
+    if (!this.#revalidating.has(task.id) && this.#base.permits.hasRoomForRefresh(task)) {
       // After an error the value stays stale, and a later caller tries again.
-      const begun = this.#refresh(task, stale).catch(() => true);
+      const begun = this.#refresh({ ...task, entry: task.entry?.forRefresh() }, stale).catch(() => true);
       this.#revalidating.set(task.id, begun);
       void begun.then(async (hadLease) => {
         this.#revalidating.set(task.id, undefined);
@@ -348,8 +440,9 @@ export class Flights {
   }
 
   /** False: another process has the lease, or no node gave one. */
-  async #refresh<T>(task: Task<T>, stale: Freshness): Promise<boolean> {
+  async #refresh(task: Task, stale: Freshness): Promise<boolean> {
     const lease = await leaseOf(this.#base.cache, task);
+    task.entry?.leave();
     if (lease.isTaken || tokenOf(lease) === undefined) return false;
     const flight = this.#flightFor(task, {
       lease,
@@ -361,27 +454,35 @@ export class Flights {
     // The refresh goes on if callers that joined it leave.
     flight.fill.callers++;
     flight.outcome.catch((error: unknown) => this.#reportFailure(task, flight, stale, error));
-    const outcome = await flight.outcome;
-    if (task.options.onCacheError === 'stale' && flight.isLatest && 'value' in outcome) {
-      this.#lastValues.remember(task.id, outcome);
-    }
+    await flight.outcome;
     return true;
   }
 }
 
-function servedStale<T>({ note }: Task<T>, value: unknown): unknown {
-  if (note !== undefined) note.outcome = 'stale';
-  return value;
+function servedStale(task: Task, stale: Filled): unknown {
+  if (task.note !== undefined) task.note.outcome = 'stale';
+  return outputOf(task, stale);
 }
 
-const isFresh = ({ freshUntil, isStale }: Freshness): boolean =>
-  isStale !== true && (freshUntil === Number.POSITIVE_INFINITY || freshUntil > Date.now());
+const outputOf = ({ options }: Task, { value, output }: Filled): unknown =>
+  options.validate === undefined ? value : output;
 
-/** Begins the id of a key that is not UTF-8, and of one that begins with this character itself. */
-const ID_MARK = '\uffff';
+/** Another call's value with this call's output; undefined if it fails this call's `validate`. */
+async function accept({ options }: Task, filled: Filled): Promise<Filled | undefined> {
+  if (options.validate === undefined) return filled;
+  const result = await validate(options.validate, filled.value);
+  return 'output' in result ? { ...filled, ...result } : undefined;
+}
 
-/** Hot path: most keys are their own id, so their hash is computed once. */
-function idOf(key: Key): string {
-  if (typeof key === 'string') return key[0] === ID_MARK ? `${ID_MARK}s${key}` : key;
-  return isUtf8(key) ? idOf(Buffer.from(key).toString()) : `${ID_MARK}b${Buffer.from(key).toString('latin1')}`;
+function isHit({ options }: Task, found: Judged): found is Judged & Freshness & { readonly isStale?: false } {
+  if (!('freshUntil' in found) || found.isStale === true || options.refresh === true) return false;
+  return found.freshUntil === Number.POSITIVE_INFINITY || found.freshUntil > Date.now();
+}
+
+/** Resolves to undefined if the outcome takes longer. */
+function within(outcome: Promise<Outcome>, ms: number): Promise<Outcome | undefined> {
+  return new Promise((resolve, reject) => {
+    const cancel = limitAppTime(() => resolve(undefined), ms);
+    void outcome.then(resolve, reject).then(cancel);
+  });
 }

@@ -14,8 +14,8 @@ export class LastValues extends LinkedMap<string, { readonly value: unknown; rea
 
   /** A value with tags is not kept: while the cache fails, nobody can tell whether it was invalidated. */
   remember(id: string, filled: Filled): void {
-    if (filled.value === undefined) return;
-    const bytes = filled.tagging === undefined ? this.#bytesOf(id, filled) : Number.POSITIVE_INFINITY;
+    const mayBeKept = filled.value !== undefined && filled.tagging === undefined;
+    const bytes = mayBeKept ? this.#bytesOf(id, filled) : Number.POSITIVE_INFINITY;
     if (bytes > LIMITS.bytesMax) this.delete(id);
     else this.set(id, { value: filled.value, bytes });
     this.trim(LIMITS);

@@ -9,7 +9,9 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { type Permits, Ticket } from './permits.js';
+import type { Task } from './options.js';
+import type { Permits } from './permits.js';
+import { Ticket } from './ticket.js';
 import { TransientMap } from './transient-map.js';
 
 const context = new AsyncLocalStorage<Load>();
@@ -21,13 +23,14 @@ const open = new TransientMap<string, Load[]>();
 export class Load extends Ticket {
   /** The token of the fill lease that this load holds. */
   token: Version | undefined;
+  readonly key: Key;
+  readonly id: string;
 
-  constructor(
-    permits: Permits,
-    readonly key: Key,
-    readonly id: string,
-  ) {
-    super(permits);
+  constructor(permits: Permits, task: Task, isBackground: boolean) {
+    super(permits, task, isBackground);
+    const { key, id } = task;
+    this.key = key;
+    this.id = id;
     const others = open.get(id);
     if (others === undefined) open.set(id, [this]);
     else others.push(this);
@@ -67,20 +70,20 @@ export class Load extends Ticket {
   }
 
   /** @throws HengeError LOAD_CYCLE if `other` is this load, or waits for it */
-  checkMayWaitFor(other: Load): void {
+  checkMayWaitFor({ runner: other, key }: Load): void {
     if (other !== this && other.awaited.size === 0) return;
     // Breadth-first search through the waiters. Each one maps to the load that it waits for.
     const reached = new Map<Load, Load | undefined>([[this, undefined]]);
     for (const load of reached.keys()) {
-      if (load === other) throw cycleError(load, reached);
+      if (load === other) throw cycleError(key, load, reached);
       for (const waiter of load.waiters as ReadonlySet<Load>) if (!reached.has(waiter)) reached.set(waiter, load);
     }
   }
 }
 
-function cycleError(first: Load, next: ReadonlyMap<Load, Load | undefined>): HengeError {
+function cycleError(key: Key, first: Load, next: ReadonlyMap<Load, Load | undefined>): HengeError {
   let length = 0;
   for (let load: Load | undefined = first; load !== undefined; load = next.get(load)) length++;
   const message = `a loader waits for its own key (error.key), in a cycle of length ${length}`;
-  return new HengeError('LOAD_CYCLE', message, { key: first.key });
+  return new HengeError('LOAD_CYCLE', message, { key });
 }

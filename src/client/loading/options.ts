@@ -1,7 +1,7 @@
 /** The arguments of getOrSet: their checks, and the times that follow from them. */
 
 import { Limit } from '../../protocol/index.js';
-import { levelOf, parseCount } from '../base/arguments.js';
+import { levelOf, parseCount, shown } from '../base/arguments.js';
 import type { Background } from '../base/background.js';
 import { deprecate } from '../base/deprecation.js';
 import { wrongArgument } from '../base/errors.js';
@@ -20,6 +20,9 @@ import {
 import type { ValueSettings } from '../codec/codec.js';
 import type { ReadNote } from '../reading/counts.js';
 import type { TagOptions } from '../tags/options.js';
+import type { BatchEntry } from './batcher.js';
+import type { ListBulks } from './list-bulks.js';
+import { checkValidator, type StandardSchema } from './validation.js';
 
 /**
  * Loads a value from its origin. `signal` fires when no caller is waiting any more, or when the loader takes too long.
@@ -29,6 +32,15 @@ export type Loader<T> = (context: {
   /** Adds tags to the value, at any time until the loader returns. A later call has no effect, and emits a warning. */
   readonly addTags: (...tags: (string | readonly string[])[]) => void;
 }) => T | PromiseLike<T>;
+
+/**
+ * Loads the values of the missing keys, and returns them by key. It leaves out keys without a value. `addTags` tags all
+ * of its values.
+ */
+export type BatchLoader<K extends Key, T> = (
+  missing: K[],
+  context: Parameters<Loader<T>>[0],
+) => ReadonlyMap<Key, T | undefined> | PromiseLike<ReadonlyMap<Key, T | undefined>>;
 
 /** Options of `getOrSet`. Its `deadlineMs` holds for each request, and not for the loader. */
 export interface GetOrSetOptions<T = unknown> extends CallOptions, TagOptions {
@@ -46,6 +58,17 @@ export interface GetOrSetOptions<T = unknown> extends CallOptions, TagOptions {
   readonly staleWhileRevalidate?: Ttl | undefined;
   /** How long after its `ttl` a value is still returned if the loader fails. Infinity: no limit. Needs a ttl. */
   readonly staleIfError?: Ttl | undefined;
+  /** How long to wait for a loader if `staleIfError` has kept a value. The load then goes on in the background. */
+  readonly staleIfSlow?: Ttl | undefined;
+  /**
+   * A predicate, or a schema whose output is the result. A cached value that fails is a miss. A loaded one is not
+   * stored, and the call rejects with INVALID_VALUE. It is not called for undefined.
+   */
+  readonly validate?: StandardSchema | ((value: T & (NonNullable<unknown> | null)) => unknown) | undefined;
+  /** Shortens each `ttl` by a random share up to this, from 0 to 1. Default 0. */
+  readonly jitter?: number | undefined;
+  /** Loads even if the value is fresh. Other callers get the old value meanwhile. */
+  readonly refresh?: boolean | undefined;
   /**
    * What to do if the cache itself fails. 'load' (the default): call the loader. 'stale': return the last value that
    * this process saw (it remembers 1,000 keys and 64 MiB of calls with this option), else load. 'throw': reject with
@@ -60,8 +83,25 @@ export interface GetOrSetOptions<T = unknown> extends CallOptions, TagOptions {
   readonly ack?: WriteOptions['ack'];
 }
 
+/** Options of `getOrSetMany`. They hold for each key. */
+export interface GetOrSetManyOptions<T = unknown, K extends Key = Key>
+  extends Omit<GetOrSetOptions<T>, 'ttl' | 'tags'> {
+  /** As for `getOrSet`, but a function also gets the key. */
+  readonly ttl?: Ttl | ((value: T & (NonNullable<unknown> | null), key: K) => Ttl) | undefined;
+  /** The tags of all values, or a function that returns those of a loaded value. */
+  readonly tags?:
+    | readonly string[]
+    | ((value: T & (NonNullable<unknown> | null), key: K) => readonly string[])
+    | undefined;
+  /** Most keys that one run of the loader gets. Default: no limit. */
+  readonly batchMax?: number | undefined;
+}
+
 export interface LoadingOptions {
-  /** Most loaders of getOrSet that run at once. Default 100. */
+  /**
+   * Most loaders of getOrSet that run at once. By default 100, besides nested loaders and those of another origin that
+   * hang.
+   */
   readonly loadsMax?: number | undefined;
   /** Longest time that a loader of getOrSet may take, in milliseconds. Default 30,000. */
   readonly loadDeadlineMs?: number | undefined;
@@ -70,15 +110,15 @@ export interface LoadingOptions {
 /** The client's settings, as far as getOrSet reads them. */
 export type LoadSettings = CallDefaults & ValueSettings & Readonly<ReturnType<typeof loadingSettingsOf>>;
 
-/** A call of getOrSet. */
-export interface Task<T> {
+/** A call of getOrSet, or one key of getOrSetMany. */
+export interface Task {
   readonly key: Key;
   /** Equal for equal keys, whether they are strings or bytes. */
   readonly id: string;
-  readonly load: Loader<T>;
+  readonly load: Loader<unknown> | BatchLoader<Key, unknown>;
   /** The prefix of the call's namespace, to which its tags belong. */
   readonly scope: string;
-  readonly options: GetOrSetOptions<T>;
+  readonly options: GetOrSetManyOptions;
   /** The tags of the options, as nodes see them. */
   readonly tags: readonly string[] | undefined;
   /** Of each request. */
@@ -87,9 +127,12 @@ export interface Task<T> {
   readonly stamp: number;
   readonly background: Background | undefined;
   readonly note: ReadNote | undefined;
+  /** Undefined for a single call. */
+  readonly entry: BatchEntry | undefined;
+  readonly bulks: ListBulks | undefined;
 }
 
-const GET_OR_SET_OPTIONS: Names<GetOrSetOptions> = {
+export const GET_OR_SET_OPTIONS: Names<GetOrSetOptions> = {
   ...CALL_OPTIONS,
   ttl: true,
   protect: true,
@@ -98,22 +141,26 @@ const GET_OR_SET_OPTIONS: Names<GetOrSetOptions> = {
   onCacheError: true,
   loadDeadlineMs: true,
   tags: true,
+  staleIfSlow: true,
+  validate: true,
+  jitter: true,
+  refresh: true,
 };
+export const LIST_OPTIONS: Names<GetOrSetManyOptions> = { ...GET_OR_SET_OPTIONS, batchMax: true };
 const FALLBACKS = { load: 0, stale: 1, throw: 2 };
-const LOADS_DEFAULT = 100;
 /** Longer than a slow query takes, and shorter than what a web server gives a request. */
 const LOAD_DEADLINE_MS_DEFAULT = 30_000;
 
 /** @throws HengeError INVALID_ARGUMENT */
 export const loadingSettingsOf = (options: LoadingOptions) => ({
-  loadsMax: parseCount('loadsMax', options.loadsMax ?? LOADS_DEFAULT),
+  loadsMax: options.loadsMax == null ? undefined : parseCount('loadsMax', options.loadsMax),
   loadDeadlineMs: parseDeadline(options.loadDeadlineMs ?? LOAD_DEADLINE_MS_DEFAULT, 'loadDeadlineMs'),
 });
 
 /** Returns the deadline of the call's requests. Hot path: allocates nothing. @throws HengeError INVALID_ARGUMENT */
-export function checkLoad<T>(load: Loader<T>, options: GetOrSetOptions<T>, settings: LoadSettings): number {
+export function checkLoad(load: unknown, options: GetOrSetManyOptions, settings: LoadSettings, names: object): number {
   if (typeof load !== 'function') throw wrongArgument('getOrSet needs a function that loads');
-  const deadlineMs = deadlineOf(options, settings.deadlineMs, GET_OR_SET_OPTIONS);
+  const deadlineMs = deadlineOf(options, settings.deadlineMs, names);
   levelOf('onCacheError', options.onCacheError ?? 'load', FALLBACKS);
   const { ttl } = options;
   const staleMs = staleMsOf(options);
@@ -123,6 +170,14 @@ export function checkLoad<T>(load: Loader<T>, options: GetOrSetOptions<T>, setti
   } else if (isLasting && staleMs > 0) throw wrongArgument('staleWhileRevalidate and staleIfError need a ttl');
   parseProtect(options.protect, !isLasting);
   loadDeadlineMsOf(options, settings);
+  const { staleIfSlow, validate, jitter, refresh } = options;
+  if (staleIfSlow !== undefined && slowMsOf(options) < Infinity && fallbackMsOf(options) === 0)
+    throw wrongArgument('staleIfSlow needs staleIfError, which keeps the stale value');
+  if (validate !== undefined) checkValidator(validate);
+  if (jitter !== undefined && !(typeof jitter === 'number' && jitter >= 0 && jitter <= 1))
+    throw wrongArgument(`jitter must be a share of the ttl from 0 to 1, like 0.1, not ${shown(jitter)}`);
+  if (refresh !== undefined && typeof refresh !== 'boolean')
+    throw wrongArgument(`refresh must be true or false, not ${shown(refresh)}`);
   return deadlineMs;
 }
 
@@ -131,17 +186,23 @@ const explainEndlessProtection = (): string =>
   'are deleted. Give a limited time.';
 
 /** How long after its `ttl` a stale value is returned during a refresh. */
-export const revalidateMsOf = <T>(options: GetOrSetOptions<T>): number =>
+export const revalidateMsOf = (options: GetOrSetManyOptions): number =>
   durationMsOf(options.staleWhileRevalidate ?? 0, 'staleWhileRevalidate');
 
 /** How long after its `ttl` a stale value is returned if the loader fails. */
-export const fallbackMsOf = <T>(options: GetOrSetOptions<T>): number =>
+export const fallbackMsOf = (options: GetOrSetManyOptions): number =>
   durationMsOf(options.staleIfError ?? 0, 'staleIfError');
 
-const staleMsOf = <T>(options: GetOrSetOptions<T>): number => Math.max(revalidateMsOf(options), fallbackMsOf(options));
+/** How long a caller with such a value waits for the loader. */
+export function slowMsOf({ staleIfSlow = Infinity }: GetOrSetManyOptions): number {
+  const ms = durationMsOf(staleIfSlow, 'staleIfSlow');
+  return ms === Infinity ? ms : parseDeadline(ms, 'staleIfSlow', 0);
+}
+
+const staleMsOf = (options: GetOrSetManyOptions): number => Math.max(revalidateMsOf(options), fallbackMsOf(options));
 
 /** The time to live of an item whose value is fresh for `freshMs`, and may then be used while it is stale. */
-export function itemTtlMsOf<T>(options: GetOrSetOptions<T>, freshMs: number): number {
+export function itemTtlMsOf(options: GetOrSetManyOptions, freshMs: number): number {
   // A value that never expires is never stale.
   if (freshMs === 0) return 0;
   const totalMs = freshMs + staleMsOf(options);
@@ -149,14 +210,14 @@ export function itemTtlMsOf<T>(options: GetOrSetOptions<T>, freshMs: number): nu
   return totalMs === Number.POSITIVE_INFINITY && !options.protect ? 0 : Math.min(totalMs, Limit.TTL_MS_MAX);
 }
 
-export const loadDeadlineMsOf = <T>(options: GetOrSetOptions<T>, settings: LoadSettings): number =>
+export const loadDeadlineMsOf = (options: GetOrSetManyOptions, settings: LoadSettings): number =>
   parseDeadline(options.loadDeadlineMs ?? settings.loadDeadlineMs, 'loadDeadlineMs');
 
 /** Undefined: the value is not stored. A TTL callback may return 0 or less. */
-export function ttlMsOf<T>({ ttl }: GetOrSetOptions<T>, value: T, settings: LoadSettings): number | undefined {
+export function ttlMsOf({ options: { ttl }, entry }: Task, value: unknown, settings: LoadSettings): number | undefined {
   if (value === undefined) return undefined;
   if (typeof ttl !== 'function') return fixedTtlMsOf(ttl, settings);
-  const own = ttl(value);
+  const own = entry === undefined ? (ttl as (value: unknown) => Ttl)(value) : ttl(value, entry.key);
   return (typeof own === 'number' ? own : parseDuration(own, 'ttl')) <= 0 ? undefined : parseTtl(own);
 }
 

@@ -1,124 +1,125 @@
 /**
  * Limits how many loaders of one client run at once, without deadlock when loaders wait for other loads.
  *
- * A loader that waits for another load keeps its permit, and lends it to one of the loads that it waits for. So each
+ * A loader that waits for another load keeps its permit, and lends it to the loads that it waits for. So each
  * waiting loader has a load that makes progress, and top-level calls cannot use the permits of waiting loaders.
  * A load of another client cannot use the lender's permit. It takes the place of a waiting loader of its own client.
  *
- * Free permits go to nested loads first, because they finish work that has begun, and then to the others in order.
+ *                     the app has set loadsMax                 by default
+ *   a lent permit     serves one load at a time                serves as many as the limit, so their queries can batch
+ *   free permits      go to nested loads first                 go to top-level loads
+ *   stalled loaders   count, and their origin is served last   count only for origins that have one (origins.ts)
+ *
+ * Background loads get half of the permits.
  */
 
 import { HengeError } from '../base/errors.js';
-import { LinkedMap } from '../base/linked-map.js';
-import { clearTimeout, setTimeout } from '../base/timers.js';
+import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
+import type { Task } from './options.js';
+import { type Origin, Origins } from './origins.js';
+import type { Ticket } from './ticket.js';
 
-/** Most top-level loads that wait for a permit. Nested loads have no limit but the deadlines of their waiters. */
+const LOADS_DEFAULT = 100;
+/** Most top-level loads of an origin that wait for a permit. Nested loads have only the deadlines of their waiters. */
 const QUEUED_MAX = 10_000;
 /** Longest time that a top-level load waits for its permit. */
 const QUEUED_MS_MAX = 10_000;
+/** All origins together have so many times the stalled and the queued loads of one. */
+const HANGING_ORIGINS_MAX = 10;
+/** A loader has stalled when it has seen so many renewals of its lease: after about a second. */
+const STALLED_TICKS = 2;
 
-/** A load as a node in the graph of who waits for whom. The graph spans clients, and has no cycles (nesting.ts). */
-export class Ticket {
-  /** Its loader has a permit. */
-  isRunning = false;
-  /** Most loads are in no edge of the graph, so these are made on first use. */
-  #waiters: Set<Ticket> | undefined;
-  #awaited: Map<Ticket, number> | undefined;
-
-  constructor(readonly permits: Permits) {}
-
-  /** The loads that wait for this one. */
-  get waiters(): ReadonlySet<Ticket> {
-    return this.#waiters ?? NO_WAITERS;
-  }
-
-  /** The loads that this one waits for, each with the number of waiting calls. */
-  get awaited(): ReadonlyMap<Ticket, number> {
-    return this.#awaited ?? NONE_AWAITED;
-  }
-
-  waitFor(inner: Ticket): void {
-    this.#awaited ??= new Map();
-    this.#awaited.set(inner, (this.#awaited.get(inner) ?? 0) + 1);
-    inner.#waiters ??= new Set();
-    inner.#waiters.add(this);
-    inner.permits.promote(inner, this);
-    this.permits.update(this);
-  }
-
-  stopWaitingFor(inner: Ticket): void {
-    const calls = this.awaited.get(inner) ?? 0;
-    if (calls > 1) this.#awaited?.set(inner, calls - 1);
-    else if (calls === 1) this.detach(inner);
-  }
-
-  /** Ends all waits for `inner`. */
-  detach(inner: Ticket): void {
-    this.#awaited?.delete(inner);
-    inner.#waiters?.delete(this);
-    inner.permits.demote(inner, this);
-    this.permits.update(this);
-  }
+interface Queued {
+  /** The load is not in its queue while it waits only for a loan. */
+  readonly origin: Origin;
+  readonly begin: () => void;
 }
 
-const NO_WAITERS: ReadonlySet<Ticket> = new Set();
-const NONE_AWAITED: ReadonlyMap<Ticket, number> = new Map();
+/** Loaders with a permit of their own, and those of them that have stalled. */
+interface Counts {
+  all: number;
+  stalled: number;
+}
 
 export class Permits {
+  readonly #max: number;
+  readonly #isStrict: boolean;
   #runningCount = 0;
+  readonly #owners: Counts = { all: 0, stalled: 0 };
+  readonly #background: Counts = { all: 0, stalled: 0 };
+  readonly #stalled = new Map<Ticket, Origin>();
   /** Running loaders that wait for other loads. */
   readonly #blocked = new Set<Ticket>();
   /** Running loaders that use the permit of another one. */
   readonly #borrowing = new Set<Ticket>();
-  /** The borrower of each lender. */
-  readonly #loans = new Map<Ticket, Ticket>();
-  /** Loads that wait for a permit, in order, each with the function that begins it. */
-  readonly #queued = new LinkedMap<Ticket, () => void>();
+  /** The borrowers of each lender. */
+  readonly #loans = new Map<Ticket, Set<Ticket>>();
+  readonly #origins = new Origins();
+  readonly #queued = new Map<Ticket, Queued>();
+  #arrivals = 0;
   /** The queued loads that each waiter waits for. */
   readonly #nested = new Map<Ticket, Set<Ticket>>();
 
-  constructor(private readonly runningMax: number) {}
-
-  get isBusy(): boolean {
-    return this.#runningCount - this.#borrowing.size >= this.runningMax || !this.#hasRoom;
+  constructor(loadsMax: number | undefined) {
+    this.#max = loadsMax ?? LOADS_DEFAULT;
+    this.#isStrict = loadsMax !== undefined;
   }
 
-  get #hasRoom(): boolean {
-    return this.#runningCount - this.#blocked.size < this.runningMax;
+  /** Whether a refresh would begin at once. */
+  hasRoomForRefresh(task: Task): boolean {
+    if (this.#stalled.size === 0) return this.#hasRoom(true, false);
+    const origin = this.#origins.of(task, true);
+    this.#origins.tidy(origin);
+    return this.#hasRoomFor(origin);
   }
 
   /** The load waits for a permit, and all loaders that have one wait for other loads. */
-  isStuck(ticket: Ticket): boolean {
-    return this.#queued.has(ticket) && this.#blocked.size === this.#runningCount;
+  isStuck({ runner }: Ticket): boolean {
+    return this.#queued.has(runner) && this.#blocked.size === this.#runningCount;
   }
 
   /** Gives the load a permit: at once if it returns nothing. Rejects with LOADS_FULL. */
   acquire(ticket: Ticket): Promise<void> | undefined {
-    if (this.isBusy || ticket.waiters.size > 0) return this.#awaitPermit(ticket);
+    if (ticket.waiters.size > 0 || !this.#hasRoom(ticket.isBackground, false)) return this.#awaitPermit(ticket);
     this.#setRunning(ticket, true);
     return undefined;
   }
 
   release(ticket: Ticket): void {
+    if (ticket.waiters.size > 0) for (const waiter of ticket.waiters) this.#endLoan(waiter, ticket);
     this.#setRunning(ticket, false);
-    if (ticket.waiters.size + ticket.awaited.size > 0) {
-      for (const waiter of ticket.waiters) this.#endLoan(waiter, ticket);
-      for (const inner of ticket.awaited.keys()) ticket.detach(inner);
-    }
+    if (ticket.ticks > 0) this.#setStalled(ticket, false);
+    if (ticket.awaited.size > 0) for (const inner of ticket.awaited.keys()) ticket.detach(inner);
     this.update(ticket);
+  }
+
+  /** Called at each renewal of the load's lease. */
+  tick(ticket: Ticket): void {
+    if (!ticket.isRunning || ++ticket.ticks < STALLED_TICKS) return;
+    if (!this.#borrowing.has(ticket)) this.#setStalled(ticket, true);
+    // Loaders that began together tick together, and all of their origins must be known as stalled first.
+    queueMicrotask(() => this.#admit());
+  }
+
+  /** A caller without a stale value has begun to wait for the load. */
+  urge({ runner: ticket }: Ticket): void {
+    if (!ticket.isBackground || ticket.isRunning) return;
+    ticket.isBackground = false;
+    if (this.#queued.has(ticket)) this.#requeue(ticket);
   }
 
   /** `waiter` has begun to wait for a load of this client. */
   promote(ticket: Ticket, waiter: Ticket): void {
     if (!this.#queued.has(ticket)) return;
-    this.#nest(ticket, waiter);
+    addTo(this.#nested, waiter, ticket);
     this.#admit();
   }
 
   /** `waiter` has stopped waiting for a load of this client. */
   demote(ticket: Ticket, waiter: Ticket): void {
-    this.#unnest(ticket, waiter);
-    if (this.#endLoan(waiter, ticket)) this.#admit();
+    deleteFrom(this.#nested, waiter, ticket);
+    if (this.#queued.get(ticket)?.origin.queued.has(ticket) === false) this.#requeue(ticket);
+    else if (this.#endLoan(waiter, ticket)) this.#admit();
   }
 
   /** A load of this client has begun or stopped waiting for others. */
@@ -128,67 +129,136 @@ export class Permits {
     this.#admit();
   }
 
+  get #isAtBound(): boolean {
+    return this.#isStrict && this.#runningCount - this.#blocked.size >= this.#max;
+  }
+
+  #hasRoom(isBackground: boolean, ignoresStalled: boolean): boolean {
+    if (this.#isAtBound || !isBelow(this.#owners, this.#max, ignoresStalled)) return false;
+    return !isBackground || isBelow(this.#background, this.#max / 2, ignoresStalled);
+  }
+
+  readonly #hasRoomFor = ({ isBackground, stalledCount }: Origin): boolean =>
+    this.#hasRoom(isBackground, !this.#isStrict && stalledCount === 0);
+
+  /** A waiter that does not run is a fill behind another. It needs a loan only if a loader may be waiting for it. */
+  #mayLend(waiter: Ticket): boolean {
+    const loans = this.#loans.get(waiter)?.size ?? 0;
+    if (this.#isStrict) return loans === 0 && !this.#isAtBound;
+    return loans < this.#max && (waiter.isRunning || waiter.waiters.size > 0);
+  }
+
   #awaitPermit(ticket: Ticket): Promise<void> {
-    const message = `${this.runningMax} loaders are running and ${this.#queued.size} wait`;
-    const isFull = this.#queued.size >= QUEUED_MAX && ticket.waiters.size === 0;
-    if (isFull) return Promise.reject(new HengeError('LOADS_FULL', message));
+    const origin = this.#origins.of(ticket.task, ticket.isBackground);
+    const message = `${this.#owners.all} loaders are running and ${this.#queued.size} wait`;
+    const isFull = origin.queued.size >= QUEUED_MAX || this.#queued.size >= HANGING_ORIGINS_MAX * QUEUED_MAX;
+    if (isFull && ticket.waiters.size === 0 && !this.#hasRoomFor(origin)) {
+      this.#origins.tidy(origin);
+      return Promise.reject(new HengeError('LOADS_FULL', message));
+    }
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         if (ticket.waiters.size > 0) return void timer.refresh();
-        this.#queued.delete(ticket);
+        this.#dequeue(ticket);
         reject(new HengeError('LOADS_FULL', `${message}; no turn came within ${QUEUED_MS_MAX} ms`));
       }, QUEUED_MS_MAX);
-      this.#queued.set(ticket, () => {
+      const begin = (): void => {
         clearTimeout(timer);
         resolve();
-      });
-      for (const waiter of ticket.waiters) this.#nest(ticket, waiter);
-      this.#admit();
+      };
+      this.#enqueue(ticket, { origin, begin });
     });
+  }
+
+  #enqueue(ticket: Ticket, queued: Queued): void {
+    this.#queued.set(ticket, queued);
+    if (this.#isStrict || !hasLender(ticket)) queued.origin.queued.set(ticket, ++this.#arrivals);
+    else this.#origins.tidy(queued.origin);
+    for (const waiter of ticket.waiters) addTo(this.#nested, waiter, ticket);
+    this.#admit();
+  }
+
+  #requeue(ticket: Ticket): void {
+    const { begin } = this.#dequeue(ticket);
+    this.#enqueue(ticket, { origin: this.#origins.of(ticket.task, ticket.isBackground), begin });
+  }
+
+  #dequeue(ticket: Ticket): Queued {
+    const queued = this.#queued.get(ticket) as Queued;
+    this.#queued.delete(ticket);
+    if (queued.origin.queued.has(ticket)) {
+      queued.origin.queued.delete(ticket);
+      this.#origins.tidy(queued.origin);
+    }
+    for (const waiter of ticket.waiters) deleteFrom(this.#nested, waiter, ticket);
+    return queued;
   }
 
   /** Begins the queued loads that may run. */
   #admit(): void {
     if (this.#queued.size === 0) return;
-    for (const [waiter, [ticket]] of this.#nested) {
-      if (!this.#hasRoom) return;
-      if (ticket === undefined || this.#loans.has(waiter)) continue;
-      this.#loans.set(waiter, ticket);
-      if (waiter.isRunning) this.#borrowing.add(ticket);
-      this.#begin(ticket);
+    for (const [waiter, tickets] of this.#nested) {
+      if (this.#isAtBound) return;
+      while (tickets.size > 0 && this.#mayLend(waiter)) {
+        const ticket = tickets.values().next().value as Ticket;
+        addTo(this.#loans, waiter, ticket);
+        if (waiter.isRunning) this.#borrowing.add(ticket);
+        this.#begin(ticket);
+      }
     }
-    while (!this.isBusy) {
-      const [nested] = this.#nested.values();
-      const [ticket] = nested ?? [this.#queued.oldestKey];
+    while (this.#hasRoom(false, !this.#isStrict)) {
+      const [nested] = this.#isStrict ? this.#nested.values() : [];
+      const [ticket] = nested ?? [this.#origins.next(this.#hasRoomFor)];
       if (ticket === undefined) return;
       this.#begin(ticket);
     }
   }
 
   #begin(ticket: Ticket): void {
-    this.#queued.get(ticket)?.();
-    this.#queued.delete(ticket);
-    for (const waiter of ticket.waiters) this.#unnest(ticket, waiter);
+    this.#dequeue(ticket).begin();
     this.#setRunning(ticket, true);
   }
 
   #setRunning(ticket: Ticket, isRunning: boolean): void {
-    this.#runningCount += Number(isRunning) - Number(ticket.isRunning);
     ticket.isRunning = isRunning;
+    this.#runningCount += isRunning ? 1 : -1;
+    if (this.#borrowing.size === 0 || !this.#borrowing.has(ticket)) this.#count(ticket, 'all', isRunning ? 1 : -1);
+  }
+
+  #setStalled(ticket: Ticket, isStalled: boolean): void {
+    if (this.#stalled.has(ticket) === isStalled) return;
+    const origin = this.#stalled.get(ticket) ?? this.#origins.of(ticket.task, ticket.isBackground);
+    if (isStalled) this.#stalled.set(ticket, origin);
+    else this.#stalled.delete(ticket);
+    origin.stalledCount += isStalled ? 1 : -1;
+    this.#origins.tidy(origin);
+    this.#count(ticket, 'stalled', isStalled ? 1 : -1);
+  }
+
+  #count({ isBackground }: Ticket, kind: keyof Counts, change: number): void {
+    this.#owners[kind] += change;
+    if (isBackground) this.#background[kind] += change;
   }
 
   #endLoan(lender: Ticket, borrower: Ticket): boolean {
-    if (this.#loans.get(lender) !== borrower) return false;
-    this.#borrowing.delete(borrower);
-    return this.#loans.delete(lender);
+    if (!deleteFrom(this.#loans, lender, borrower)) return false;
+    if (this.#borrowing.delete(borrower)) this.#count(borrower, 'all', 1);
+    return true;
   }
+}
 
-  #nest(ticket: Ticket, waiter: Ticket): void {
-    this.#nested.set(waiter, (this.#nested.get(waiter) ?? new Set<Ticket>()).add(ticket));
-  }
+const hasLender = ({ waiters }: Ticket): boolean => [...waiters].some(({ isRunning }) => isRunning);
 
-  #unnest(ticket: Ticket, waiter: Ticket): void {
-    const tickets = this.#nested.get(waiter);
-    if (tickets?.delete(ticket) && tickets.size === 0) this.#nested.delete(waiter);
-  }
+const isBelow = ({ all, stalled }: Counts, max: number, ignoresStalled: boolean): boolean =>
+  ignoresStalled ? all - stalled < max && all < HANGING_ORIGINS_MAX * max : all < max;
+
+function addTo(sets: Map<Ticket, Set<Ticket>>, key: Ticket, ticket: Ticket): void {
+  sets.set(key, (sets.get(key) ?? new Set<Ticket>()).add(ticket));
+}
+
+function deleteFrom(sets: Map<Ticket, Set<Ticket>>, key: Ticket, ticket: Ticket): boolean {
+  const tickets = sets.get(key);
+  if (!tickets?.delete(ticket)) return false;
+  if (tickets.size === 0) sets.delete(key);
+  return true;
 }

@@ -188,7 +188,7 @@ export class Near implements Watcher {
       const found = decodeWithFreshness(item.kept.encoding, item.kept.bytes, this.classes);
       return found.freshUntil > Date.now() ? found : undefined;
     } catch {
-      // The read from a node fails too, and `onCacheError` decides.
+      // The read from a node fails too, and getOrSet replaces the value.
       return undefined;
     }
   }

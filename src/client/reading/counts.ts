@@ -33,6 +33,7 @@ export type OnUnusable = (cause: MissCause) => void;
 export interface ReadNote extends AppShare {
   nearHits: number;
   outcome?: ReadOutcome;
+  outcomes?: Partial<Record<ReadOutcome, number>>;
   loadSeconds?: number | undefined;
 }
 

@@ -67,6 +67,9 @@ export const WRAPPER_ONLY = RequestFlag.NO_VALUE | RequestFlag.WANT_WRAPPER;
 export type Judged = (Freshness | Lease) & {
   readonly isKept?: boolean;
   readonly isBroken?: boolean;
+  /** The value cannot be decoded, or has failed the caller's `validate`. If it has passed, that gave `output`. */
+  readonly isUnusable?: boolean;
+  readonly output?: unknown;
   /** The stamp and the tags of a value that an invalidation has ended. */
   readonly invalidated?: Tagging;
 };

@@ -3,7 +3,7 @@
 import { channel } from 'node:diagnostics_channel';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { labelOf } from '../keyspace/labels.js';
-import type { LoaderRun } from '../loading/fill.js';
+import type { LoaderRun } from '../loading/loader-run.js';
 
 /** A message of the channel `henge:load`: a loader has ended. */
 export interface HengeLoad extends LoaderRun {

@@ -133,15 +133,13 @@ describe('a value that this client cannot decode', () => {
     ['an unknown compression', item(0x70 | Encoding.UTF8, [1])],
     ['an unknown kind with a freshness', item(Encoding.FRESH_UNTIL, [0, 0, 0, 0, 0, 0, 0, 0, 0x0f, 1])],
     ['an unknown extension of MessagePack', item(Encoding.MSGPACK, [0xd4, 0x21, 1])],
-  ])('is reported and stays: %s', async (_, stored) => {
+  ])('is replaced: %s', async (_, stored) => {
     server.items.set('k', stored);
-    const reported = new Promise((resolve) => client.on('unstored', (_key, error) => resolve(error.code)));
     expect(await client.getOrSet('k', () => 'loaded')).toBe('loaded');
-    expect(server.count(Opcode.SET)).toBe(0);
-    expect(await reported).toBe('CORRUPT_VALUE');
+    expect(await client.get('k')).toBe('loaded');
   });
 
-  it('stays if it replaces a stale value just before that is refreshed', async () => {
+  it('is replaced if it comes just before a stale value is refreshed', async () => {
     const options = { ttl: 1, staleWhileRevalidate: '1m' } as const;
     await client.getOrSet('k', () => 'stale', options);
     await pass(10);
@@ -152,6 +150,6 @@ describe('a value that this client cannot decode', () => {
     };
     expect(await client.getOrSet('k', () => 'loaded', options)).toBe('stale');
     await pass(100);
-    expect(server.items.get('k')?.encoding).toBe(0x0f);
+    expect(server.items.get('k')?.value.includes('loaded')).toBe(true);
   });
 });

@@ -1,0 +1,80 @@
+/** The limit of loaders protects an origin, and harms none. */
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { fakeHenge } from '../../../src/client/testing/index.js';
+import { pass, useSteadyTime } from '../../support/steady-time.js';
+
+let afterRun: () => Promise<void>;
+
+useSteadyTime();
+
+// No socket is involved, so time can run ahead.
+beforeEach(() => {
+  let isRunning = true;
+  const ended = (async () => {
+    while (isRunning) await vi.advanceTimersByTimeAsync(5);
+  })();
+  afterRun = () => {
+    isRunning = false;
+    return ended;
+  };
+});
+afterEach(() => afterRun());
+
+class Backend {
+  open = 0;
+  openMost = 0;
+  constructor(private readonly ms: number) {}
+  readonly query = async () => {
+    this.openMost = Math.max(this.openMost, ++this.open);
+    await pass(this.ms);
+    return this.open--;
+  };
+}
+const times = <T>(length: number, call: (at: number) => Promise<T>) =>
+  Promise.all(Array.from({ length }, (_, at) => call(at)));
+
+it.each([
+  [100, 20, undefined, 2_000],
+  [1, 300, undefined, 100],
+  [20, 20, 10, 10],
+])('%i loaders with %i nested loads each, at loadsMax %s, run %i together', async (pages, items, loadsMax, most) => {
+  await using cache = fakeHenge({ loadsMax });
+  const backend = new Backend(20);
+  const loadPage = (page: number) => times(items, (item) => cache.getOrSet(`item:${page}:${item}`, backend.query));
+  await times(pages, (page) => cache.getOrSet(`page:${page}`, () => loadPage(page)));
+  expect(backend.openMost).toBe(most);
+});
+
+it('an origin that hangs keeps to its limit, and holds up no other', async () => {
+  await using cache = fakeHenge();
+  const [reviews, users] = [new Backend(8_000), new Backend(20)];
+  let ended = 0;
+  const hanging = times(150, (at) => cache.getOrSet(`review:${at}`, reviews.query).then(() => ended++));
+  await pass(10);
+  await times(300, (at) => cache.getOrSet(`user:${at}`, users.query));
+  expect([ended, reviews.openMost, users.openMost]).toEqual([0, 100, 100]);
+  await hanging;
+});
+
+it.each([undefined, 10])('a slow database behind many namespaces keeps to loadsMax %s', async (loadsMax) => {
+  await using cache = fakeHenge({ loadsMax });
+  const [backend, limit] = [new Backend(2_000), loadsMax ?? 100];
+  await times(3 * limit, (at) => cache.namespace(`${'abcde'[at % 5]}:${at}`).getOrSet('k', backend.query));
+  expect(backend.openMost).toBe(limit);
+});
+
+it.each([undefined, 10])('refreshes that hang leave room for misses at loadsMax %s', async (loadsMax) => {
+  await using cache = fakeHenge({ loadsMax });
+  const [backend, options] = [new Backend(4_000), { ttl: 50, staleWhileRevalidate: '1h' }];
+  const limit = loadsMax ?? 100;
+  await times(limit, (at) => cache.getOrSet(`k${at}`, () => 0, options));
+  await pass(100);
+  await times(limit, (at) => cache.getOrSet(`k${at}`, backend.query, options));
+  await pass(10);
+  await cache.getOrSet('other', () => 1);
+  expect(backend.open).toBe(limit / 2);
+  const waiting = cache.getOrSet(`k${limit - 1}`, backend.query);
+  await pass(10);
+  expect(backend.open).toBe(limit / 2 + 1);
+  await Promise.all([waiting, pass(9_000)]);
+});
