@@ -28,7 +28,9 @@ static napi_value makeValue(napi_env env, const Survey::Large& large) {
 }
 
 static napi_value makeValue(napi_env env, const PastReads::Counts& counts) {
-  const std::vector<double> outcomes(counts.outcomes.begin(), counts.outcomes.end());
+  std::vector<double> outcomes(counts.outcomes.begin(), counts.outcomes.end());
+  // Readers up to 0.5.0 ignore UNUSABLE, and would take these reads for hits. Later ones subtract them again.
+  outcomes[ReadOutcome::CORRECTION + static_cast<size_t>(Cause::ABSENT)] += outcomes[ReadOutcome::UNUSABLE];
   return makeRecord(env, "outcomes, keyBits", outcomes, counts.keyBits);
 }
 

@@ -125,8 +125,9 @@ void ReadCounter::countReport(const Operation& operation) {
   // The client deletes the head of a value whose chunks are gone.
   if (cause == Cause::EVICTED) side_.removals().note(id, {cause, now(), 0});
   if (store_.reuse().follows(id)) store_.reuse().takeBack(id, cause);
-  if (const uint32_t weight = misses_.next(&random_))
-    add(operation, outcomeOf(ReadOutcome::CORRECTION, cause), weight * callersOf(operation), weight);
+  const bool isUnusable = (operation.flags & protocol::RequestFlag::UNUSABLE) != 0;
+  const uint8_t outcome = isUnusable ? ReadOutcome::UNUSABLE : outcomeOf(ReadOutcome::CORRECTION, cause);
+  if (const uint32_t weight = misses_.next(&random_)) add(operation, outcome, weight * callersOf(operation), weight);
 }
 
 // `weight` is above 1 if the count is an estimate.

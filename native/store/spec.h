@@ -199,6 +199,7 @@ constexpr uint8_t LOCAL_CREATE = 0x40;
 constexpr uint8_t REPLAYED = 0x40;
 constexpr uint8_t WANT_WRAPPER = 0x40;
 constexpr uint8_t TAKE = 0x10;
+constexpr uint8_t UNUSABLE = 0x80;
 }  // namespace RequestFlag
 
 namespace Role {

@@ -5,6 +5,10 @@ export const MISS_CAUSES = ['absent', 'expired', 'evicted', 'deleted', 'invalida
 /** Why a key is missing. `absent`: it is not known to have been stored. */
 export type MissCause = (typeof MISS_CAUSES)[number];
 
+/** Why a read misses. `unusable`: the key has a value, which getOrSet cannot decode or which fails `validate`. */
+export const READ_MISS_CAUSES = [...MISS_CAUSES, 'unusable'] as const;
+export type ReadMissCause = (typeof READ_MISS_CAUSES)[number];
+
 /** A key as it travels in JSON: a character for each byte. */
 export const byteText = (key: string | Uint8Array): string => Buffer.from(key).toString('latin1');
 

@@ -203,6 +203,8 @@ export const RequestFlag = {
   WANT_WRAPPER: 0x40,
   /** DELETE: only a plain value, which the response then has. */
   TAKE: 0x10,
+  /** A report with WAS_STALE and WANT_META: the value could not be decoded, or was not valid. */
+  UNUSABLE: 0x80,
 } as const;
 /** A byte in the extras of a SET with IF_VERSION. 1: an item with tags or chunks refuses the write. */
 export const IF_UNWRAPPED_AT = 22;

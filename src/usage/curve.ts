@@ -2,7 +2,7 @@
  * Predicts the hit ratio that the recent reads would have had with other amounts of memory.
  *
  * Today's ratio is measured. A model of each node (curve-reuse.ts) adds only the change in the misses of evicted keys,
- * so misses of absent, expired, deleted and invalidated keys stay. `npm run bench -- curve` measures the error.
+ * so the misses of all other causes stay. `npm run bench -- curve` measures the error.
  */
 import type { NativeStats } from '../store/index.js';
 import { ReuseModel } from './curve-reuse.js';

@@ -1,5 +1,5 @@
 /** Adds up the counts of some keys, and turns them into the figures of a report. */
-import { MISS_CAUSES } from '../protocol/index.js';
+import { MISS_CAUSES, READ_MISS_CAUSES } from '../protocol/index.js';
 import type { ItemSums, ReadCounts } from '../store/index.js';
 import type { UsageFigures } from './report.js';
 
@@ -8,6 +8,8 @@ const ABSENT = MISS_CAUSES.indexOf('absent');
 /** ReadOutcome of native/store/usage/read_tables.h. The first three begin a number for each cause. */
 const [MISS, ESTIMATE, CORRECTION, UNSAMPLED] = [0, CAUSES, 2 * CAUSES, 3 * CAUSES];
 const [HIT, UNJUDGED, NEAR] = [UNSAMPLED + 1, UNSAMPLED + 2, UNSAMPLED + 3];
+/** Nodes also count these among the corrections to `absent`, where older releases find them. */
+const UNUSABLE = NEAR + 1;
 /** A few reads just now are no high rate. */
 const WINDOW_MS_MIN = 1_000;
 
@@ -77,7 +79,7 @@ export class Tally {
       hits,
       nearHits: Math.min(hits, Math.round(this.#count(NEAR))),
       hitRatio: reads > 0 ? hits / reads : null,
-      misses: Object.fromEntries(MISS_CAUSES.map((name, cause) => [name, misses[cause]])) as UsageFigures['misses'],
+      misses: Object.fromEntries(READ_MISS_CAUSES.map((name, at) => [name, misses[at]])) as UsageFigures['misses'],
     };
   }
 
@@ -93,10 +95,11 @@ export class Tally {
     const misses = this.#byCause(MISS);
     addTo(misses, this.#byCause(CORRECTION));
     addTo(misses, spread(this.#count(UNSAMPLED), this.#byCause(ESTIMATE)));
-    const absent = misses[ABSENT] ?? 0;
+    const unusable = this.#count(UNUSABLE);
+    const absent = Math.max(0, (misses[ABSENT] ?? 0) - unusable);
     misses[ABSENT] = 0;
     addTo(misses, spread(absent, this.#explained));
-    return misses;
+    return [...misses, unusable];
   }
 
   #count(outcome: number): number {

@@ -1,6 +1,6 @@
 /** The few sentences that end a report of the usage: wasted memory, the source of misses, and what memory would do. */
 import { count, wholePercent as percent } from '../formats/wording.js';
-import { MISS_CAUSES, type MissCause } from '../protocol/index.js';
+import { READ_MISS_CAUSES, type ReadMissCause } from '../protocol/index.js';
 import { cappedMissesOf, crowdingOf } from './crowding.js';
 import { nameOf, type UsageFigures, type UsageNote, type UsageReport } from './report.js';
 import type { Skew } from './skew.js';
@@ -16,12 +16,13 @@ const GAIN_MIN = 0.02;
 /** Fewer misses are not worth a sentence. */
 const MISS_RATIO_MIN = 0.01;
 
-const CAUSE_WORDS: Readonly<Record<MissCause, string>> = {
+const CAUSE_WORDS: Readonly<Record<ReadMissCause, string>> = {
   absent: 'for keys that are not known to have been stored',
   expired: 'expiries',
   evicted: 'evictions',
   deleted: 'for deleted keys',
   invalidated: 'invalidations',
+  unusable: 'for values that the app cannot decode or that fail its validation',
 };
 
 type Figures = Pick<UsageReport, 'total' | 'groups' | 'curve' | 'curveNotes' | 'quotas'> & {
@@ -80,5 +81,5 @@ function memory(figures: Figures): UsageNote[] {
 }
 
 const missesOf = ({ reads, hits }: UsageFigures): number => reads - hits;
-const mainCauseOf = (figures: UsageFigures): MissCause | undefined =>
-  MISS_CAUSES.find((cause) => figures.misses[cause] > missesOf(figures) / 2);
+const mainCauseOf = (figures: UsageFigures): ReadMissCause | undefined =>
+  READ_MISS_CAUSES.find((cause) => figures.misses[cause] > missesOf(figures) / 2);

@@ -1,5 +1,5 @@
 /** What a node tells of its usage, and the report of a whole cluster (docs/operating/usage.md). */
-import type { MissCause } from '../protocol/index.js';
+import type { ReadMissCause } from '../protocol/index.js';
 import type { LargeSlots } from '../ring/index.js';
 import type { ItemSums, ItemSurvey, NativeStats, PastReads } from '../store/index.js';
 
@@ -51,7 +51,7 @@ export interface UsageFigures {
   readonly nearHits: number;
   readonly hitRatio: number | null;
   /** Numbers of reads. */
-  readonly misses: Readonly<Record<MissCause, number>>;
+  readonly misses: Readonly<Record<ReadMissCause, number>>;
 }
 
 export interface UsageGroup extends UsageFigures {

@@ -1,9 +1,11 @@
 /** Each read of an app counts once on a real node, as a hit or a miss, however many requests it takes or shares. */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { scratch } from '../../rig/folders.js';
+import { CORRECTIONS } from '../../src/client/connection/read-reports.js';
 import { findItem } from '../../src/daemon/http/cache/item.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import { TestDaemon } from '../support/daemon.js';
+import { countsOf } from '../support/read-counts.js';
 
 const folder = scratch();
 const LONG_TIMEOUT = { timeout: 10_000, interval: 10 };
@@ -52,6 +54,19 @@ it.for(['primary', 'nearest', 'quorum'] as const)('an invalidated value is a mis
   await cache.invalidateTags('a');
   expect(await counted(() => times(50, reads))).toEqual([0, 150]);
   expect(await counted(() => times(50, load))).toEqual([0, 50]);
+});
+
+it('an unusable value is a miss with a cause of its own', async () => {
+  const key = 'refused:1';
+  await cache.get(key);
+  await cache.set(key, 1);
+  const refuseMost = async () => {
+    await times(50, () => cache.get(key));
+    Henge.partsOf(cache).router.report(key, CORRECTIONS.unusable, { reads: 40 });
+    Henge.partsOf(cache).router.report(key, CORRECTIONS.absent, { reads: 2 });
+  };
+  expect(await counted(refuseMost)).toEqual([8, 42]);
+  expect(await countsOf(cache, 'refused:')).toEqual({ hits: 8, absent: 3, unusable: 40 });
 });
 
 it('a stale value is a hit only for callers that take it', async () => {

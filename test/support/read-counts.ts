@@ -1,9 +1,10 @@
 /** Hits and misses as `henge usage` reports them, in a form that tests can compare with an app's own count. */
 import type { Henge, MissCause } from '../../src/index.js';
+import type { ReadMissCause } from '../../src/protocol/index.js';
 import { readUsage } from '../../src/usage/gather.js';
 
 /** Outcomes that never happened are left out. */
-export type Counts = Partial<Record<'hits' | MissCause, number>>;
+export type Counts = Partial<Record<'hits' | ReadMissCause, number>>;
 
 export async function countsOf(cluster: Henge, prefix: string): Promise<Counts> {
   const { hits, misses } = (await readUsage(cluster, { prefix })).total;

@@ -157,8 +157,11 @@ bool readExtras(const char* extras, Operation* operation, Sentence* sentence) {
     case KeyOpcode::UNLOCK:
       break;
   }
-  // A report has no level and takes no lease. WANT_META selects the cause of its miss.
-  if (isReport(*operation)) operation->flags &= Flag::WANT_META;
+  // A report has no level and takes no lease. Its flags select the cause of its miss.
+  if (isReport(*operation)) {
+    const bool mayBeUnusable = purposeOf(*operation) == protocol::Purpose::WAS_STALE;
+    operation->flags &= static_cast<uint8_t>(Flag::WANT_META | (mayBeUnusable ? Flag::UNUSABLE : 0));
+  }
   operation->detail = detailOf(extras, *operation);
   if ((operation->flags & Flag::IF_VERSION) != 0) {
     operation->ifVersion = loadVersion(extras + traitsOf(operation->opcode).extrasBytes);

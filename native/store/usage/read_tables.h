@@ -25,7 +25,8 @@ constexpr uint8_t UNSAMPLED = 3 * CAUSES;   // a miss that is too old for the re
 constexpr uint8_t HIT = UNSAMPLED + 1;
 constexpr uint8_t UNJUDGED = HIT + 1;  // a hit of a tagged value, by a client that reports no corrections
 constexpr uint8_t NEAR = UNJUDGED + 1;
-constexpr uint8_t COUNT = NEAR + 1;
+constexpr uint8_t UNUSABLE = NEAR + 1;  // a correction without a Cause: the key is there, but the app refused its value
+constexpr uint8_t COUNT = UNUSABLE + 1;
 }  // namespace ReadOutcome
 
 struct CountedRead {

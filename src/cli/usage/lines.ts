@@ -1,7 +1,7 @@
 /** Draws a report of the usage, for `henge usage` and the demonstration. */
 import { styleText } from 'node:util';
 import { quotaLimitText, quoted } from '../../formats/wording.js';
-import { MISS_CAUSES } from '../../protocol/index.js';
+import { READ_MISS_CAUSES } from '../../protocol/index.js';
 import { nameOf, type UsageFigures, type UsageReport } from '../../usage/report.js';
 import { bar, bytes, type Column, count, duration, itemCount, numbers, percent, table } from '../terminal.js';
 
@@ -100,7 +100,7 @@ function curveLines({ curve, curveNotes }: UsageReport): string[] {
 
 /** `70 % expired, 30 % absent` */
 function missesText({ misses, reads, hits }: UsageFigures): string {
-  return MISS_CAUSES.filter((cause) => misses[cause] > (reads - hits) / 200)
+  return READ_MISS_CAUSES.filter((cause) => misses[cause] > (reads - hits) / 200)
     .sort((a, b) => misses[b] - misses[a])
     .map((cause) => `${shareText(misses[cause] / (reads - hits))} ${cause}`)
     .join(', ');

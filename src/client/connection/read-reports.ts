@@ -4,7 +4,7 @@
  * they cannot fail, take a call's room, or keep a process alive.
  */
 
-import { type MissCause, Opcode, Purpose, RequestFlag, requestFrame } from '../../protocol/index.js';
+import { Opcode, Purpose, type ReadMissCause, RequestFlag, requestFrame } from '../../protocol/index.js';
 import type { Key } from '../base/key.js';
 import { CALLERS_MAX } from '../calls/call.js';
 
@@ -21,12 +21,14 @@ const FLAGS_SHIFT = 8;
 const OTHER_CAUSE = RequestFlag.WANT_META << FLAGS_SHIFT;
 
 /** The purposes that turn a hit into a miss. */
-export const CORRECTIONS: Readonly<Record<MissCause, number>> = {
+export const CORRECTIONS: Readonly<Record<ReadMissCause, number>> = {
   invalidated: Purpose.WAS_INVALIDATED,
   expired: Purpose.WAS_STALE,
   evicted: Purpose.WAS_BROKEN,
   deleted: Purpose.WAS_INVALIDATED | OTHER_CAUSE,
   absent: Purpose.WAS_STALE | OTHER_CAUSE,
+  // Nodes of 0.5.0 ignore the last flag, and count `absent`. As `evicted` it would make them advise more memory.
+  unusable: Purpose.WAS_STALE | OTHER_CAUSE | (RequestFlag.UNUSABLE << FLAGS_SHIFT),
 };
 
 export class ReadReports {

@@ -5,7 +5,7 @@
  * A worker makes the report. Scrapes share it for some seconds, and wait only briefly for a new one.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MISS_CAUSES } from '../../protocol/index.js';
+import { READ_MISS_CAUSES } from '../../protocol/index.js';
 import type { UsageGroup, UsageQuota, UsageReport } from '../../usage/report.js';
 import { type Labels, labelsOf } from './usage-labels.js';
 
@@ -48,7 +48,7 @@ export const USAGE_METRICS: readonly UsageMetric[] = [
     help: 'Misses by cause, as a mean of the last 10 to 20 minutes',
     labelNames: ['prefix', 'cause'],
     read: (labels) =>
-      MISS_CAUSES.flatMap((cause) => seriesOf(labels, (group) => perSecond(group, group.misses[cause]), [cause])),
+      READ_MISS_CAUSES.flatMap((cause) => seriesOf(labels, (group) => perSecond(group, group.misses[cause]), [cause])),
   },
   {
     name: 'henge_predicted_hit_ratio',

@@ -10,6 +10,7 @@ const CAUSES = {
   evicted: { look: 1, title: 'removed to make room' },
   deleted: { look: 3, title: 'removed by a client' },
   invalidated: { look: 4, title: 'ended by an invalidation' },
+  unusable: { look: 5, title: 'the app could not decode the value, or it failed validation' },
 };
 const FACTORS = [
   [0.25, '¼ ×'],
