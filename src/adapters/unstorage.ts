@@ -70,7 +70,7 @@ export default function hengeDriver(given?: HengeDriverOptions | ClientOrUrl): H
       return items.map(({ key }, at) => ({ key, value: values[at] ?? null }));
     },
     setItem: set,
-    setItemRaw: set,
+    setItemRaw: (key, value, item) => set(key, rawOf(value), item),
     setItems: async (items) =>
       libraryItems.setMany(items.map((item) => [item.key, item.value, lifetimeOf(item.options)])),
     async removeItem(key) {
@@ -91,4 +91,9 @@ function millisecondsOf(seconds: number | undefined): number | undefined {
   if (seconds === undefined || seconds === null) return undefined;
   if (Number.isNaN(Number(seconds))) throw new HengeError('INVALID_ARGUMENT', `ttl must be seconds, not ${seconds}`);
   return seconds * 1_000 || Number.POSITIVE_INFINITY;
+}
+
+/** Raw bytes stay bytes, as with other drivers, even if their class has a toJSON. */
+function rawOf(value: unknown): unknown {
+  return value instanceof Uint8Array ? new Uint8Array(value.buffer, value.byteOffset, value.byteLength) : value;
 }

@@ -283,6 +283,8 @@ describe('unstorage', () => {
     await storage.setItems([{ key: 'a', value: { b: [1] } }], { ttl: 3_600 });
     await storage.setMeta('a', { owner: 'me' });
     expect(await storage.getItemRaw('bytes')).toEqual(bytes);
+    await storage.setItemRaw('bytes', Object.assign(Buffer.from(bytes), { toJSON: () => 'text' }), { ttl: 3_600 });
+    expect(await storage.getItemRaw('bytes')).toEqual(bytes);
     expect((await storage.getItems(['a', 'none'])).map(({ value }) => value)).toEqual([{ b: [1] }, null]);
     expect(await storage.getMeta('a')).toEqual({ owner: 'me' });
     for (const key of ['a', 'bytes']) expect(await client.ttl(`unstorage:${key}`)).toBeCloseTo(HOUR_MS, -5);

@@ -12,6 +12,7 @@ import { HengeError, wrongArgument } from '../base/errors.js';
 import type { Classes } from './classes.js';
 import { decompress, decompressSoon, isTooLarge } from './compression.js';
 import { envelopeBytesOf, type Tagging } from './envelope.js';
+import { hasToJson } from './msgpack/built-ins.js';
 import { unmark } from './msgpack/marks.js';
 import { type MessagePackForm, pack } from './msgpack/pack.js';
 import { unpack } from './msgpack/unpack.js';
@@ -68,7 +69,7 @@ export function kindOf(value: unknown, { classes }: ValueSettings): number {
     default: {
       // Other typed arrays are MessagePack, and come back as what they were.
       const isBytes = ArrayBuffer.isView(value) && types.isUint8Array(value) && classes?.find(value) === undefined;
-      return isBytes ? Encoding.BYTES : Encoding.MSGPACK;
+      return isBytes && !hasToJson(value, 'view') ? Encoding.BYTES : Encoding.MSGPACK;
     }
   }
 }

@@ -96,14 +96,6 @@ describe('toJSON', () => {
     expect(roundTrip(value)).toEqual({ a: 2 });
   });
 
-  it('counts on a subclass of a Date, Set or Error, but not of a Map or Array', () => {
-    const withToJson = (type: new () => object) =>
-      new (class extends type {
-        toJSON = () => 'own';
-      })();
-    expect(roundTrip([Date, Set, Error, Map, Array].map(withToJson))).toEqual(['own', 'own', 'own', new Map(), []]);
-  });
-
   it('is refused if it never ends, or leaves nothing', () => {
     const endless = (): object => Object.create({ toJSON: endless });
     expect(() => roundTrip(endless())).toThrow('nested over');

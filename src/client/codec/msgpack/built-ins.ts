@@ -7,7 +7,17 @@ import { types } from 'node:util';
 import { wrongArgument } from '../../base/errors.js';
 
 /** `view`: a typed array or DataView. `instance`: of any other class. */
-export type ObjectKind = 'plain' | 'instance' | 'view' | 'Date' | 'Map' | 'Set' | 'RegExp' | 'Error' | 'ArrayBuffer';
+export type ObjectKind =
+  | 'plain'
+  | 'instance'
+  | 'view'
+  | 'Array'
+  | 'Date'
+  | 'Map'
+  | 'Set'
+  | 'RegExp'
+  | 'Error'
+  | 'ArrayBuffer';
 
 /** The use of a `#private` field in a class's source, also after TypeScript, Babel, SWC or esbuild compiled it. */
 const PRIVATE_FIELD =
@@ -34,6 +44,7 @@ export function isPlainObject(value: unknown): value is Record<string, unknown> 
 export const tagOf = (value: object): string => Object.prototype.toString.call(value).slice('[object '.length, -1);
 
 export function objectKindOf(value: object): ObjectKind {
+  if (Array.isArray(value)) return 'Array';
   if (value instanceof Date) return 'Date';
   if (ArrayBuffer.isView(value)) return 'view';
   if (value instanceof Error) return 'Error';
@@ -47,13 +58,27 @@ export function objectKindOf(value: object): ObjectKind {
   return types.isArrayBuffer(value) ? 'ArrayBuffer' : 'instance';
 }
 
-/** Whether the object is stored as the result of its toJSON. Built-in types are not, unless a subclass defines one. */
+/**
+ * Whether the object is stored as the result of its toJSON. It is, unless the method belongs to a built-in type: the
+ * object then comes back as that type, and has the method again.
+ *
+ * Hot path: one property read, and for a Date or Buffer a few comparisons.
+ */
 export function hasToJson(value: object, kind: ObjectKind): value is { toJSON(): unknown } {
   const { toJSON } = value as { toJSON?: unknown };
   if (typeof toJSON !== 'function') return false;
   if (kind === 'plain' || kind === 'instance') return true;
-  if (kind === 'Map' || toJSON === Buffer.prototype.toJSON || value.constructor?.name === kind) return false;
-  return kind !== 'Date' || toJSON !== prototypesOf(value).at(-2)?.toJSON;
+  if (toJSON === Date.prototype.toJSON || toJSON === Buffer.prototype.toJSON) return false;
+  return toJSON !== builtInPrototypeOf(value, kind)?.toJSON;
+}
+
+/** The prototype whose methods the object keeps when it is stored. It may be of another realm, or of a polyfill. */
+function builtInPrototypeOf(value: object, kind: ObjectKind): Record<string, unknown> | undefined {
+  const prototypes = prototypesOf(value);
+  // A subclass of Error loses its fields, which a toJSON for all errors would show.
+  if (kind === 'Error' && prototypes.length > 2) return undefined;
+  const isOfView = (one: object): boolean => Object.hasOwn(one, 'readUInt8') || Object.hasOwn(one, 'BYTES_PER_ELEMENT');
+  return (kind === 'view' ? prototypes.find(isOfView) : undefined) ?? prototypes.at(-2);
 }
 
 /** @throws HengeError INVALID_ARGUMENT for an instance whose content is not in its properties */

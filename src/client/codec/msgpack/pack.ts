@@ -166,7 +166,8 @@ class Packer {
       this.#private(`is an instance of ${registered.name}`);
       this.#mark('class', 1);
       this.#array([registered.name, registered.encode(value)], depth);
-    } else if (Array.isArray(value)) {
+    } else if (Array.isArray(value) && (value as { toJSON?: unknown }).toJSON === undefined) {
+      // Hot path: this read sees only the few shapes of arrays, unlike the one in hasToJson.
       this.#array(value, depth);
     } else {
       const kind = Object.getPrototypeOf(value) === Object.prototype ? 'plain' : objectKindOf(value);
@@ -183,13 +184,23 @@ class Packer {
       throw wrongArgument('a value whose toJSON returns nothing cannot be stored');
     this.#leniency++;
     if (result === value) this.#other(value, kind, depth);
-    // The result may be a copy of the object, with its toJSON.
-    else if (isPlainObject(result)) {
-      this.#enter(result);
-      this.#properties(result, depth);
-      this.#openCount--;
-    } else this.#value(result, typeof result === 'object' && result !== null && 'toJSON' in result ? depth : depth - 1);
+    else if (typeof result === 'object' && result !== null) this.#result(result, depth);
+    else this.#value(result, depth);
     this.#leniency--;
+  }
+
+  /** As in JSON, a result is not converted again: it may be a copy with the same toJSON, as from an array's `map`. */
+  #result(result: object, depth: number): void {
+    const kind = isPlainObject(result) ? 'plain' : objectKindOf(result);
+    // The properties of an instance may not show its content.
+    if (kind === 'instance' || (kind !== 'plain' && this.#classes?.find(result))) {
+      this.#value(result, hasToJson(result, kind) ? depth : depth - 1);
+      return;
+    }
+    this.#enter(result);
+    if (kind === 'plain') this.#properties(result, depth);
+    else this.#other(result, kind, depth);
+    this.#openCount--;
   }
 
   #array(items: readonly unknown[], depth: number): void {
@@ -222,7 +233,7 @@ class Packer {
 
   /** A map's size comes first, so a toJSON that may omit its property runs here. What it returned is kept. */
   #unlessOmitted(item: unknown): unknown {
-    if (typeof item !== 'object' || item === null || Array.isArray(item) || this.#classes?.find(item)) return item;
+    if (typeof item !== 'object' || item === null || this.#classes?.find(item)) return item;
     if (!hasToJson(item, objectKindOf(item))) return item;
     const result = item.toJSON();
     if (result === undefined) return undefined;
@@ -256,6 +267,9 @@ class Packer {
 
   #other(value: object, kind: ObjectKind, depth: number): void {
     switch (kind) {
+      case 'Array':
+        this.#array(value as unknown[], depth);
+        break;
       case 'Date':
         if (Number.isNaN((value as Date).getTime())) this.#private('is an invalid Date');
         this.#writer.timestamp((value as Date).getTime());
