@@ -79,6 +79,7 @@ export const TIERS = {
       '--regions --start 69 --seeds 2',
       '--restarts --seeds 24',
       '--overload --seeds 8',
+      '--loads --seeds 6',
       '--order --start 12 --seeds 7',
     ),
   },
@@ -110,7 +111,12 @@ export const TIERS = {
     scenes: simulations('--scenes'),
     'planted-bugs': simulations('--mutants'),
     // The restarts: every sequence of three nodes with every set of lost arenas, and some of four.
-    seeds: simulations('--seeds 430', '--regions --seeds 68', '--restarts --start 841 --seeds 200'),
+    seeds: simulations(
+      '--seeds 430',
+      '--regions --seeds 68',
+      '--restarts --start 841 --seeds 200',
+      '--loads --start 7 --seeds 60',
+    ),
   },
 };
 

@@ -13,6 +13,7 @@ import { ENUMERATED } from './restarts/orders.js';
 import { RETURN_STATES } from './returns/run.js';
 import { SCENES } from './scenes.js';
 import type { Task, Verdict } from './tasks.js';
+import { LOAD_STATES } from './world/load-workload.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
 import { hasLua } from './world/script-calls.js';
 import { FORWARDING_SEEDS, isReturnSeed } from './worlds.js';
@@ -21,6 +22,7 @@ const USAGE = `npm run simulate                            the seeds 1 to 400, a
 npm run simulate -- --start S --seeds N     the seeds S to S + N - 1; a single one with the end of its event log
 npm run simulate -- --fresh N               N seeds that nobody has run yet
 npm run simulate -- --tags ...              seeds whose applications use tags; prints how much was judged
+npm run simulate -- --loads ...             seeds whose applications load lists, refresh and validate
 npm run simulate -- --regions ...           seeds with several regions; prints how much was judged
 npm run simulate -- --restarts ...          orders of stops and starts; the seeds 1 to ${ENUMERATED} enumerate them
 npm run simulate -- --returns ...           only seeds in which nodes return: given up, or with the newest writes
@@ -135,6 +137,7 @@ const { values, positionals } = parseCommandLine(USAGE, {
   restarts: { type: 'boolean', default: false },
   returns: { type: 'boolean', default: false },
   slow: { type: 'boolean', default: false },
+  loads: { type: 'boolean', default: false },
   overload: { type: 'boolean', default: false },
   order: { type: 'boolean', default: false },
   awaited: { type: 'boolean', default: false },
@@ -143,7 +146,7 @@ const { values, positionals } = parseCommandLine(USAGE, {
   jobs: { type: 'string', default: String(availableParallelism()) },
 });
 const kind =
-  (['regions', 'tags', 'restarts', 'returns', 'slow', 'overload', 'awaited', 'order'] as const).find(
+  (['regions', 'tags', 'loads', 'restarts', 'returns', 'slow', 'overload', 'awaited', 'order'] as const).find(
     (name) => values[name],
   ) ?? 'usual';
 process.exitCode = (await main()) ? 0 : 1;
@@ -185,6 +188,7 @@ async function main(): Promise<boolean> {
       restarts: RESTART_STATES,
       returns: RETURN_STATES,
       slow: SLOW_STATES,
+      loads: Object.values(LOAD_STATES),
       overload: ['a member has joined', 'a member has left', 'a node stopped as planned'],
       order: ORDER_STATES,
       awaited: ORDER_STATES,

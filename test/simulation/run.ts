@@ -14,6 +14,7 @@ import type { Operation } from './check/history.js';
 import { checkImports } from './check/imports.js';
 import { checkLevelOne, checkLinearizable } from './check/keys.js';
 import { checkLeaders } from './check/leaders.js';
+import { checkLoads } from './check/loads.js';
 import { checkLocks } from './check/locks.js';
 import { checkMembers } from './check/members.js';
 import { checkMemory } from './check/memory.js';
@@ -34,6 +35,7 @@ import { ErasureWorkload } from './world/erasure-workload.js';
 import { explainAll } from './world/explanations.js';
 import { Faults } from './world/faults.js';
 import { ImportWorkload } from './world/import-workload.js';
+import { LOAD_STATES, LoadWorkload } from './world/load-workload.js';
 import { LockWorkload } from './world/lock-workload.js';
 import type { Mutations } from './world/mutations.js';
 import type { WorldOptions } from './world/parts.js';
@@ -67,6 +69,8 @@ export interface RunOptions {
   readonly bulk?: BulkOptions;
   /** The applications use tagged values instead of the usual keys. */
   readonly hasTags?: boolean;
+  /** The applications load lists: with `hasTags` tagged ones, and otherwise those of load-workload.ts alone. */
+  readonly hasLists?: boolean;
   /** Further applications compete for locks. */
   readonly hasLocks?: boolean;
   /** A further application creates keys as `henge import` does, unless nodes are full and may forget deletes. */
@@ -144,6 +148,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
   let lost: readonly string[] = [];
   let convergedAtMs = Number.POSITIVE_INFINITY;
   let tagged: TagWorkload | undefined;
+  let lists: LoadWorkload | undefined;
   let redis: RedisWorkload | undefined;
   let locks: LockWorkload | undefined;
   let imports: ImportWorkload | undefined;
@@ -162,8 +167,9 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
         options.bulk && new Bulk(world, new SimClient(world, 'bulk', random.fork(), DEADLINE_MS), options.bulk);
       await bulk?.write();
       const clients = makeClients(world, random);
-      if (options.hasTags) tagged = new TagWorkload(world, clients, random.fork());
-      const workload = tagged ?? makeWorkload(world, clients, random, options);
+      if (options.hasTags) tagged = new TagWorkload(world, clients, random.fork(), options.hasLists);
+      else if (options.hasLists) lists = new LoadWorkload(world, clients, random.fork());
+      const workload = tagged ?? lists ?? makeWorkload(world, clients, random, options);
       history = workload.history;
       const { redisAck: level } = world.options;
       const isCalm = faults.names.every((name) => HARMLESS.has(name)) || isQuiet;
@@ -172,7 +178,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
         redis = new RedisWorkload(world, random.fork(), { level, isCalm, history: workload.history });
       const hasStorm = options.hasClearStorm ?? options.seed % 23 === 3;
       world.damage.hasClearStorm = hasStorm;
-      if (!tagged)
+      if (!tagged && !lists)
         erasures = new ErasureWorkload(world, new Random(options.seed ^ 0xe7a5e), { isCalm, hasStorm, isAlone });
       if (options.hasLocks) locks = new LockWorkload(world, new Random(options.seed ^ 0x10c5), isCalm);
       if (options.hasImports && !world.options.isFull && !isAlone)
@@ -219,6 +225,7 @@ export async function simulate(options: RunOptions): Promise<RunResult> {
     const explained = erasures ? judgeExplanations(world, erasures, convergedAtMs) : [];
     const ofCalls = [
       ...checkImports(imports?.keys ?? [], facts),
+      ...(lists ? judgeLoads(world, lists, faults.names.length === 0) : []),
       ...checkTouches(touches?.keys ?? [], facts),
       ...checkLocks(locks?.calls ?? [], isQuiet && world.options.dropsPackets !== true, facts),
       ...(redis?.sortedSets.histories ?? []).flatMap((set) => checkMembers(set, facts)),
@@ -395,6 +402,14 @@ export function whyNotWhole(world: World): string | undefined {
     if (!node.isWhole()) return `${node.name} has slots that are not in sync`;
   }
   return undefined;
+}
+
+function judgeLoads({ reached, facts }: World, { loads }: LoadWorkload, isFaultless: boolean): string[] {
+  const missing = Object.values(LOAD_STATES).filter((state) => isFaultless && !reached.has(state));
+  return [
+    ...checkLoads(loads, isFaultless, facts),
+    ...missing.map((state) => `the run did not reach the state: ${state}`),
+  ];
 }
 
 function judgeExplanations(world: World, { effects, sightings }: ErasureWorkload, convergedAtMs: number): string[] {

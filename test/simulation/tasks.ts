@@ -22,12 +22,30 @@ import { plotOf } from './slow/plots.js';
 import { simulateSlow } from './slow/run.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
 import { Random } from './world/random.js';
-import { isOrderSeed, isReturnSeed, isSlowSeed, perhapsWithTwoNodes, seedWorldOf, tagWorldOf } from './worlds.js';
+import {
+  isOrderSeed,
+  isReturnSeed,
+  isSlowSeed,
+  loadWorldOf,
+  perhapsWithTwoNodes,
+  seedWorldOf,
+  tagWorldOf,
+} from './worlds.js';
 
 export interface SeedTask {
   readonly seed: number;
   readonly notes: number;
-  readonly kind: 'usual' | 'tags' | 'regions' | 'restarts' | 'returns' | 'slow' | 'overload' | 'order' | 'awaited';
+  readonly kind:
+    | 'usual'
+    | 'tags'
+    | 'loads'
+    | 'regions'
+    | 'restarts'
+    | 'returns'
+    | 'slow'
+    | 'overload'
+    | 'order'
+    | 'awaited';
 }
 
 export type Task = SeedTask | { readonly scene: string } | { readonly mutation: Mutation };
@@ -68,6 +86,7 @@ function simulateSeed(seed: number, kind: SeedTask['kind']): Promise<RunResult> 
   if (kind === 'order' || (kind === 'usual' && isOrderSeed(seed))) return simulateOrder(orderPlotOf(seed));
   if (kind === 'awaited') return simulateOrder(orderPlotOf(seed, { isAwaited: true }));
   if (kind === 'overload') return simulateOverload(overloadPlotOf(seed));
+  if (kind === 'loads') return simulate(loadWorldOf(seed));
   if (kind === 'regions') return simulateRegions(regionsWorldOf(seed));
   if (kind === 'slow' || (kind === 'usual' && isSlowSeed(seed))) {
     const isUsual = new Random(seed ^ 0xde30).chance(DEMOTIONS_SHARE);

@@ -342,6 +342,12 @@ export const quotaWorldOf = (seed: number): RunOptions => ({
   world: { ...WORLDS['whose memories are full'].world, hasQuotas: true },
 });
 
+/** Of five seeds of `--loads`, one has no faults, and one has tags. */
+export function loadWorldOf(seed: number): RunOptions {
+  if (seed % 5 === 0) return { ...tagWorldOf(seed / 5), seed, hasLists: true };
+  return { seed, hasLists: true, ...(seed % 5 === 1 && { faults: [] }) };
+}
+
 export const tagWorldOf = (seed: number): RunOptions => ({
   ...TAG_WORLDS[seed % TAG_WORLDS.length],
   seed,

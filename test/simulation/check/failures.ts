@@ -29,7 +29,7 @@ function holdsUp(write: Operation, { client, key, beganMs, kind, level }: Operat
   );
 }
 
-function mayFail(call: Operation, facts: Facts): boolean {
+export function mayFail(call: Operation, facts: Facts): boolean {
   const [{ excuses }, { level, outcome }] = [facts, call];
   const condition = facts.conditionOf(call.key, call);
   const isStrict = level === 'quorum' || level === 'all';

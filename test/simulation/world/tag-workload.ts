@@ -4,7 +4,7 @@
  *
  * Hot markers are rarely evicted, so the applications also delete markers and the clock at random.
  */
-import type { Entry, Henge } from '../../../src/client/index.js';
+import type { BatchLoader, Entry, Henge } from '../../../src/client/index.js';
 import type { SeenEntry } from '../check/entries.js';
 import type { TagHit, TagInvalidation } from '../check/tag-faults.js';
 import type { SimClient } from './client.js';
@@ -15,6 +15,7 @@ import type { World } from './world.js';
 
 const READS = ['get', 'get', 'get', 'getKnown', 'getStale', 'getOrSet', 'getOrSet', 'getOrSet'] as const;
 const DEEDS = [...READS, 'set', 'setStamped', 'invalidate', 'forget'] as const;
+const LEVELS = ['primary', 'primary', 'nearest', 'quorum', 'quorum'] as const;
 const LOADING_MS_MAX = 80;
 const STALE_MS = [20, 100, 400];
 /** Items written with every call and never read again, which keep memories full. */
@@ -64,6 +65,7 @@ export class TagWorkload {
     private readonly world: World,
     private readonly clients: readonly SimClient[],
     private readonly random: Random,
+    private readonly hasLists = false,
   ) {
     this.#tags = Array.from({ length: random.pick([2, 5, 20]) }, (_, at) => `tag${world.seed % 97}-${at}`);
     this.#keys = Array.from({ length: 2 + random.below(6) }, (_, at) => keyOf(`t${at}`));
@@ -203,6 +205,7 @@ export class TagWorkload {
   }
 
   #getOrSet(client: SimClient, key: string): Promise<void> {
+    if (this.hasLists && this.random.chance(0.7)) return this.#getOrSetMany(client, key);
     // Half of the calls name no tags, so the client learns of them only from the loader.
     const own = [this.#tagOf(key)];
     const [tags, added] = this.random.chance(0.5) ? [own, this.#someTags()] : [[], [...own, ...this.#someTags()]];
@@ -222,8 +225,34 @@ export class TagWorkload {
     return this.#read(client, { key, call: 'getOrSet', named: tags, fetch });
   }
 
-  async #read(client: SimClient, { key, call, named, fetch }: Reading): Promise<void> {
-    const level = this.random.pick(['primary', 'primary', 'nearest', 'quorum', 'quorum'] as const);
+  /** One call, of which each key is judged as a read. Tags come from a list or a function, and from the loader. */
+  async #getOrSetMany(client: SimClient, first: string): Promise<void> {
+    const keys = [first, ...this.#keys.filter(() => this.random.chance(0.4))];
+    const named = this.random.chance(0.5) ? [...new Set(keys.map((key) => this.#tagOf(key)))] : [];
+    const [added, level] = [this.#someTags(), this.random.pick(LEVELS)];
+    const tags = named.length > 0 ? named : (_: number, key: string) => [this.#tagOf(key)];
+    const load: BatchLoader<string, number> = async (missing, { addTags }) => {
+      const loaded = new Map(missing.map((key) => [key, this.#loadNow([this.#tagOf(key), ...named, ...added])]));
+      await this.#takeTime();
+      if (added.length > 0) addTags(added);
+      return loaded;
+    };
+    let values: Promise<(number | undefined)[]> | undefined;
+    const reads = keys.map((key, at) => {
+      const fetch: Reading['fetch'] = async (henge, read) => {
+        values ??= henge.getOrSetMany(keys, load, { read, tags });
+        return { value: (await values)[at], mayBeStale: true };
+      };
+      return this.#read(client, { key, call: 'getOrSetMany', named, fetch }, level);
+    });
+    await Promise.all(reads);
+  }
+
+  async #read(
+    client: SimClient,
+    { key, call, named, fetch }: Reading,
+    level = this.random.pick(LEVELS),
+  ): Promise<void> {
     const beganMs = this.#now();
     const inDoubt = level === 'quorum' ? [] : tagsInDoubt(this.world, this.#tags);
     const ended = await client.call((henge) => fetch(henge, level), UNLIMITED);
