@@ -18,14 +18,17 @@ const PRODUCTS = [
 
 export const CATEGORIES = ['Tea', 'Coffee', 'Gifts'];
 
-export async function findProducts(category) {
+/** Resolves to a Map with the products of each of these categories. */
+export async function findProducts(wanted) {
   const raised = (await readFile(CHANGES, { encoding: 'utf8', flag: 'a+' })).split('\n');
   await sleep(QUERY_MS);
-  return PRODUCTS.filter(({ categories }) => categories.includes(category)).map(({ id, name, cents }) => ({
+  const rowOf = ({ id, name, cents }) => ({
     id,
     name,
     cents: cents + RAISE_CENTS * raised.filter((line) => line === id).length,
-  }));
+  });
+  const rowsIn = (category) => PRODUCTS.filter(({ categories }) => categories.includes(category)).map(rowOf);
+  return new Map(wanted.map((category) => [category, rowsIn(category)]));
 }
 
 /** Resolves to false if there is no such product. */

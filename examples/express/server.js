@@ -28,24 +28,25 @@ app.use(
 );
 app.use(express.urlencoded());
 
-/** A category's products. The result carries a tag for each of them, so a change of one ends it. */
-async function listOf(category) {
-  let isCached = true;
-  const products = await queries.getOrSet(
-    `category:${category}`,
-    async ({ addTags }) => {
-      isCached = false;
-      const rows = await findProducts(category);
-      addTags(rows.map(({ id }) => `product:${id}`));
-      return rows;
+/**
+ * The products of each category, with one query for all that are not cached. A list carries a tag for each of its
+ * products, so a change of one ends it.
+ */
+async function listsOf(categories) {
+  const loaded = [];
+  const lists = await queries.getOrSetMany(
+    categories,
+    (missing) => {
+      loaded.push(...missing);
+      return findProducts(missing);
     },
-    { ttl: '1h', tags: ['catalog'] },
+    { ttl: '1h', tags: (products) => ['catalog', ...products.map(({ id }) => `product:${id}`)] },
   );
-  return { category, products, isCached };
+  return categories.map((category, at) => ({ category, products: lists[at], isCached: !loaded.includes(category) }));
 }
 
 app.get('/', async (request, response) => {
-  const lists = await Promise.all(CATEGORIES.map(listOf));
+  const lists = await listsOf(CATEGORIES);
   response.send(renderPage({ port, user: request.session.user, limit: request.rateLimit, lists }));
 });
 

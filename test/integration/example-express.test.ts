@@ -27,6 +27,9 @@ it('npm run example -- express shares sessions, tagged queries and a limit betwe
   expect(page.match(/Sencha<\/span><span>\$9\.00/g)).toHaveLength(2);
   expect(loadedLists(page)).toEqual(['Tea', 'Gifts']);
 
+  await ada.visit(second, '/reload', {});
+  expect(loadedLists(await ada.read(first, '/'))).toEqual(['Tea', 'Coffee', 'Gifts']);
+
   await ada.visit(second, '/logout', {});
   expect(await ada.read(first, '/')).not.toContain('Hello');
 
