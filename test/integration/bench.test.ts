@@ -197,9 +197,11 @@ describe('the compiled harness', () => {
     }
   });
 
-  const CALLS = ['get', 'hit', 'miss', 'taggedHit', 'taggedMiss', 'sessionRead', 'sessionRenewal', 'sessionWrite'];
+  const CALLS = ['get', 'hit', 'miss', 'taggedHit', 'taggedMiss', 'list'];
   const WORKLOADS = {
-    calls: [...CALLS, 'limiter', 'keyv', 'lock'].map((call) => `/${call}`),
+    calls: [...CALLS, 'sessionRead', 'sessionRenewal', 'sessionWrite', 'limiter', 'keyv', 'lock'].map(
+      (call) => `/${call}`,
+    ),
     express: [''],
     next: [''],
   };

@@ -9,6 +9,8 @@ export interface Call {
   readonly label: string;
   /** After the first call for each id, every call loads its product or none does. */
   readonly isMiss?: true;
+  /** A call has so many keys, and loads so many of them. */
+  readonly list?: typeof LIST;
   /** A quick run has it too. */
   readonly isQuick?: true;
   /** Henge writes at `quorum`, so a deployment also has Redis with `WAIT 1`. */
@@ -27,6 +29,10 @@ export type Measured = (id: number) => Promise<number>;
 /** Two sides may share their servers. Neither may fill the other's misses, or take its locks. */
 const SIDE = `${process.pid}:`;
 
+const LIST = { keys: 100, misses: 10 };
+/** So many lists share no key. They outnumber the calls in flight, whose reads a client could otherwise merge. */
+const LISTS = 100;
+
 /** By the names in the ids of their cases. */
 export const CALLS = {
   get: { label: 'get', open: plainGet('get') },
@@ -38,6 +44,7 @@ export const CALLS = {
     isMiss: true,
     open: readThrough((_, call) => `taggedMiss:${SIDE}${call}`, tagsOf),
   },
+  list: { label: 'list of 100 with 10 misses', list: LIST, open: readList },
   sessionRead: { label: 'session read', isQuick: true, open: visit('read') },
   sessionRenewal: { label: 'session renewal', open: visit('renewal') },
   sessionWrite: { label: 'session write', isQuorum: true, open: visit('write') },
@@ -86,6 +93,24 @@ function readThrough(keyOf: (id: number, call: number) => string, tags?: typeof 
   return (stores, load) => {
     let calls = 0;
     return async (id) => (await stores.getOrSet(keyOf(id, calls++), () => load(id), tags?.(id))).id;
+  };
+}
+
+async function readList(stores: Stores, load: Load): Promise<Measured> {
+  const lists = Array.from({ length: LISTS }, (_, list) =>
+    Array.from({ length: LIST.keys }, (_, at) => `list:${list}:${at}`),
+  );
+  // Twice, since the store in memory may start again during the first pass.
+  for (const keys of [...lists, ...lists])
+    await Promise.all(keys.map(async (key, at) => stores.set(key, await load(at))));
+  let misses = 0;
+  return async (id) => {
+    const keys = [...(lists[id % LISTS] as string[])];
+    for (let at = 0; at < LIST.keys; at += LIST.keys / LIST.misses) keys[at] = `listMiss:${SIDE}${misses++}`;
+    const products = await stores.getOrSetMany(keys, async (missing) => {
+      return new Map(await Promise.all(missing.map(async (key) => [key, await load(id)] as const)));
+    });
+    return products.includes(undefined) ? Number.NaN : (products[0] as Product).id;
   };
 }
 

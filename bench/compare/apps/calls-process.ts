@@ -27,7 +27,7 @@ async function serve(backend: Backend): Promise<void> {
 }
 
 async function prepare(stores: Stores, { call, keys }: Choice): Promise<(loop: Loop) => Promise<Run>> {
-  const { label, isMiss, open }: Call = CALLS[call];
+  const { label, isMiss, list, open }: Call = CALLS[call];
   let [next, loads] = [0, 0];
   const measured = await open(stores, async (id) => {
     loads++;
@@ -38,7 +38,7 @@ async function prepare(stores: Stores, { call, keys }: Choice): Promise<(loop: L
     if ((await measured(id)) !== id) throw new Error(`${label}: the result for ${id} is wrong`);
     return 'hit' as const;
   };
-  await inLanes(new Array(keys).keys(), FILL_IN_FLIGHT, operation);
+  await inLanes(new Array(list ? 0 : keys).keys(), FILL_IN_FLIGHT, operation);
   return async (loop) => {
     loads = 0;
     const { calls, perSecond, cpuUsPerCall, latencyMs, failed } = await runOperation(operation, {
@@ -46,7 +46,8 @@ async function prepare(stores: Stores, { call, keys }: Choice): Promise<(loop: L
       isStrict: true,
     });
     if (failed > 0) throw new Error(`${label}: ${failed} calls got no response`);
-    if (loads !== (isMiss ? calls : 0)) throw new Error(`${label}: ${loads} of ${calls} calls were misses`);
+    const missesPerCall = list?.misses ?? (isMiss ? 1 : 0);
+    if (loads !== missesPerCall * calls) throw new Error(`${label}: ${calls} calls had ${loads} misses`);
     return { calls, perSecond, cpuUsPerCall, latencyMs };
   };
 }

@@ -17,12 +17,13 @@ const SIZES = {
 
 export const callsApp: App = {
   name: 'calls',
-  seconds: { full: { local: 100, deployed: 190 }, quick: { local: 28, deployed: 50 } },
+  seconds: { full: { local: 110, deployed: 205 }, quick: { local: 28, deployed: 50 } },
   packages: ['express-session', 'connect-redis', 'rate-limit-redis', 'keyv', '@keyv/redis'],
   settings: { Calls: `${IN_FLIGHT} in flight, on values of about 380 bytes; a tagged value has two tags` },
   notes: [
     'On Redis, getOrSet is a GET and a SET, tags add their versions to one MGET, and a lock is SET NX and a script. ' +
       'Henge does more in these calls: one loader for all processes, and locks with a queue and fencing tokens.',
+    'A list is getOrSetMany on Henge. On Redis it is an MGET and pipelined SETs, and on a cluster pipelined GETs.',
     "In a session read, Henge's store skips a renewal that would add less than a hundredth of the lifetime. " +
       'connect-redis renews at every request or never, so it renews. In a session renewal both do.',
   ],
@@ -43,8 +44,9 @@ export const callsApp: App = {
         await caller.ask({ call, keys: size.keys });
         runners.push(caller);
       }
-      const order = { workload: `${stage.name}/${call}`, label: entry.label, inFlight: IN_FLIGHT, size, runners };
-      cases.push(...(await raceApps(share, stage, { ...order, noun: 'call' })));
+      const order = { workload: `${stage.name}/${call}`, label: entry.label, inFlight: IN_FLIGHT, runners };
+      const warmUpCalls = Math.ceil(size.warmUpCalls / (entry.list?.misses ?? 1));
+      cases.push(...(await raceApps(share, stage, { ...order, size: { ...size, warmUpCalls }, noun: 'call' })));
     }
     return cases;
   },

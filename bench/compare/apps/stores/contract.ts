@@ -28,10 +28,13 @@ export function placeOfSeed(seed: string): { host: string; port: number } {
 /** Overrides when sessions are renewed. Henge's store can do it `always`, and connect-redis `never`. */
 export type Renewal = 'always' | 'never';
 
+export type ListLoader<T> = (missing: string[]) => Promise<Map<string, T>>;
+
 export interface Stores {
   get<T>(key: string): Promise<T | undefined>;
   set(key: string, value: object): Promise<unknown>;
   getOrSet<T extends object>(key: string, load: () => Promise<T>, tags?: readonly string[]): Promise<T>;
+  getOrSetMany<T extends object>(keys: string[], load: ListLoader<T>): Promise<(T | undefined)[]>;
   withLock<T>(name: string, work: () => Promise<T>): Promise<T>;
   sessions(renewal?: Renewal): SessionStore;
   limits(): LimitStore;

@@ -18,6 +18,7 @@ export async function onHenge({ seeds, ca, isNear }: Remote): Promise<Stores> {
     get: (key) => cache.get(key),
     set: (key, value) => cache.set(key, value, { ttl: TTL_MS }),
     getOrSet: (key, load, tags) => cache.getOrSet(key, load, tags ? { ttl: TTL_MS, tags } : { ttl: TTL_MS }),
+    getOrSetMany: (keys, load) => cache.getOrSetMany(keys, load, { ttl: TTL_MS }),
     withLock: (name, work) => cache.withLock(name, work),
     sessions: (renewal): SessionStore => new HengeSessionStore(cache, renewal === 'always' ? { touchAfter: 0 } : {}),
     limits: () => new HengeRateLimitStore(cache, { name: 'bench' }),

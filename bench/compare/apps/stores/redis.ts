@@ -42,6 +42,14 @@ export async function onRedis(remote: Remote): Promise<Stores> {
     get: (key) => redis.get(key).then((text) => (text === null ? undefined : JSON.parse(text))),
     set,
     getOrSet: (key, load, tags) => (tags ? tagged(key, load, tags) : plain(key, load)),
+    async getOrSetMany(keys, load) {
+      const texts = await redis.mGet(keys);
+      const missing = keys.filter((_, at) => texts[at] === null);
+      const loaded = missing.length > 0 ? await load(missing) : undefined;
+      // The clients send the commands of one tick as a pipeline.
+      if (loaded) await Promise.all(Array.from(loaded, ([key, value]) => set(key, value)));
+      return texts.map((text, at) => (text === null ? loaded?.get(keys[at] as string) : JSON.parse(text)));
+    },
     async withLock(name, work) {
       const token = randomUUID();
       const options = { condition: 'NX', expiration: { type: 'PX', value: LOCK_MS } } as const;
