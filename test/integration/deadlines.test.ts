@@ -45,6 +45,7 @@ test('every kind of call to a frozen node ends within its deadline and three slo
     getMany: () => cache.getMany(['d', 'e']),
     take: () => cache.take('f'),
     getOrSet: () => cache.getOrSet('g', () => 1),
+    getOrSetMany: () => cache.getOrSetMany(['k', 'l'], () => new Map([['k', 1]])),
     taggedSet: () => cache.set('h', 1, { tags: ['tag'] }),
     invalidateTags: () => cache.invalidateTags('tag', { deadlineMs: DEADLINE_MS }),
     largeSet: () => cache.set('i', LARGE),

@@ -12,6 +12,8 @@ const INTERNAL = ['Emitter', 'Any', 'Store'];
 const APP = resolve('test/app.mts');
 const APP_SOURCE = `
 import { type GetOrSetOptions, Henge, type Keyspace, type Ttl } from 'henge';
+import * as valibot from 'valibot';
+import { z } from 'zod';
 interface User { name: string; lifetime: number }
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
 declare function typeOf<A>(value: A): { is<B>(isSame: Same<A, B>): void };
@@ -43,6 +45,32 @@ typeOf(await users.getOrSet('a', find, { ttl: (found) => found.lifetime })).is<U
 typeOf(await cache.namespace<'on' | 'off'>('flag').getOrSet('a', () => 'on')).is<'on' | 'off'>(true);
 for await (const [, found] of users.scan({ values: true })) typeOf(found).is<User>(true);
 export const through = <V,>(keys: Keyspace<V>, load: () => Promise<V>): Promise<V> => keys.getOrSet('a', load);
+declare function findAll(ids: string[]): Promise<Map<string, User>>;
+declare const ids: readonly string[];
+type Users = (User | undefined)[];
+typeOf(await cache.getOrSetMany(ids, findAll, common)).is<Users>(true);
+typeOf(await users.getOrSetMany(ids, (missing) => findAll(missing), { batchMax: 10 })).is<Users>(true);
+typeOf(await cache.getOrSetMany(ids, (missing) => findAll(missing), {
+  ttl: (found, id) => found.lifetime + id.length,
+  tags: (found, id) => [found.name, id],
+})).is<Users>(true);
+// @ts-expect-error
+await users.getOrSetMany(ids, () => new Map([['a', 1]]));
+// @ts-expect-error
+await users.getOrSetMany(ids, () => [user]);
+
+declare function fetchJson(): Promise<unknown>;
+type Sized = { name: number };
+const ofZod = z.object({ name: z.string().transform((name) => name.length) });
+const ofValibot = valibot.object({ name: valibot.pipe(valibot.string(), valibot.transform((name) => name.length)) });
+typeOf(await cache.getOrSet('a', () => query, { validate: ofZod, ttl: (found) => found.name })).is<Sized>(true);
+typeOf(await cache.getOrSet('a', () => query, { validate: ofValibot })).is<Sized>(true);
+typeOf(await cache.getOrSet('a', find, { validate: ofZod })).is<Sized | undefined>(true);
+export const parsed: Sized | undefined = await cache.getOrSet('a', fetchJson, { validate: ofZod });
+typeOf(await cache.getOrSetMany(ids, findAll, { validate: ofZod })).is<(Sized | undefined)[]>(true);
+typeOf(await cache.getOrSetMany(ids, findAll, { validate: ofValibot })).is<(Sized | undefined)[]>(true);
+typeOf(await users.getOrSet('a', () => query, { validate: (found: User) => found.lifetime > 0 })).is<User>(true);
+
 await users.set('a', user);
 await users.setMany({ a: user });
 await users.setMany(new Map([['a', user]]));

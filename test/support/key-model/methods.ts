@@ -1,5 +1,5 @@
 /** The methods on a key: each as a call, and as what the model says of its result and of the next state. */
-import type { HengeError, SetOptions, Version } from '../../../src/index.js';
+import type { GetOrSetOptions, HengeError, SetOptions, Version } from '../../../src/index.js';
 import { bytesOf, digestOf, piecesOf } from '../large.js';
 import { HOUR_MS, LARGE, type State, type Subject } from './kinds.js';
 
@@ -63,6 +63,17 @@ function storing(name: string, next: State, store: (it: Subject, options: SetOpt
   } satisfies Record<string, Method>;
 }
 
+/** A way to load a value. Behind a stale value the loader fails, so that no refresh changes the key later. */
+const loading = (call: (it: Subject, load: () => unknown, options: GetOrSetOptions) => Promise<unknown>): Method => [
+  async (it) => {
+    if (!(await it.cache.explain(it.key)).isStale) return call(it, () => 'loaded', { ttl });
+    const refreshes: Promise<void>[] = [];
+    const options = { ttl, staleIfError: '1h', waitUntil: (work: Promise<void>) => refreshes.push(work) };
+    return call(it, () => Promise.reject(new Error('down')), options).finally(() => Promise.all(refreshes));
+  },
+  (state) => (isKept(state) ? [has(state) ? state.value : state.stale] : ['loaded', created('loaded')]),
+];
+
 function bytesIn({ value }: State): unknown {
   if (typeof value === 'string') return Buffer.from(value);
   return value === undefined || Buffer.isBuffer(value) ? value : 'NOT_TEXT';
@@ -85,18 +96,10 @@ export const METHODS: Readonly<Record<string, Method>> = {
     async ({ cache, key }) => (await lastOf(cache.scan({ prefix: key, values: true })))?.[1],
     ({ value }) => [value],
   ],
-  // Behind a stale value the loader fails, so that no refresh changes the key later.
-  getOrSet: [
-    async ({ cache, key }) => {
-      if (!(await cache.explain(key)).isStale) return cache.getOrSet(key, () => 'loaded', { ttl });
-      const refreshes: Promise<void>[] = [];
-      const options = { ttl, staleIfError: '1h', waitUntil: (work: Promise<void>) => refreshes.push(work) };
-      return cache
-        .getOrSet(key, () => Promise.reject(new Error('down')), options)
-        .finally(() => Promise.all(refreshes));
-    },
-    (state) => (isKept(state) ? [has(state) ? state.value : state.stale] : ['loaded', created('loaded')]),
-  ],
+  getOrSet: loading(({ cache, key }, load, options) => cache.getOrSet(key, load, options)),
+  getOrSetMany: loading(async ({ cache, key }, load, options) => {
+    return (await cache.getOrSetMany([key], async () => new Map([[key, await load()]]), options))[0];
+  }),
   ...storing('set', created('new'), ({ cache, key }, options) => cache.set(key, 'new', options)),
   ...storing('set with tags', created(1, true), ({ cache, key }, options) =>
     cache.set(key, 1, { ...options, tags: [key] }),
