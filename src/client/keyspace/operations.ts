@@ -49,7 +49,7 @@ import type { LargeValues } from '../large/large-values.js';
 import type { ByteSource } from '../large/write-stream.js';
 import type { Flights, Loader } from '../loading/flight.js';
 import type { LoadParts } from '../loading/flight-cache.js';
-import { type ListCall, loadList } from '../loading/list.js';
+import { type ListCall, ListLoad } from '../loading/list.js';
 import type { GetOrSetOptions, LoadSettings } from '../loading/options.js';
 import type { Locks } from '../locks/locks.js';
 import { fullNameOf, type HeldLock, type Lock, type LockHolder, type LockOptions } from '../locks/options.js';
@@ -397,11 +397,7 @@ export class Operations {
     note?: ReadNote,
     storedKeyOf = (key: Key): Key => key,
   ): Promise<unknown[]> {
-    const readAll: ListCall['readAll'] = (tasks, request) => {
-      const call = { prefix: '', isWrite: false, bulk: bulkFor(tasks, options), request };
-      return inBatches(this.#parts.queues, tasks, { ...call, keyOf: ({ key }) => key });
-    };
-    return loadList(this.#flights, { keys, load, options, scope: this.#prefix, note, storedKeyOf, readAll });
+    return new ListLoad(this.#flights, { keys, load, options, scope: this.#prefix, note, storedKeyOf }).run();
   }
 
   async invalidateTags(tags: string | readonly string[], options: InvalidateOptions = {}): Promise<void> {

@@ -10,8 +10,12 @@ import { type LoaderRun, type Runner, runLoader } from './loader-run.js';
 import type { Load } from './nesting.js';
 import type { BatchLoader } from './options.js';
 
+/** Each value may bring tags, whose requests keep to no window. */
+const STORED_AT_ONCE = 1_000;
+
 /** A fill, as its batch sees it. */
 export interface Batched extends Runner {
+  readonly outcome: Promise<unknown> | undefined;
   onAbort: ((reason: unknown) => void) | undefined;
   noteLoaderStart(): void;
   noteLoaderEnd(run: LoaderRun): void;
@@ -58,7 +62,11 @@ export class Batch implements Runner {
     }
     try {
       const values = (await runLoader(this)) as ReadonlyMap<string, unknown>;
-      for (const { key, resolve } of this.#asked) resolve(values.get(idOf(key)));
+      for (let at = 0; at < this.#asked.length; at += STORED_AT_ONCE) {
+        const part = this.#asked.slice(at, at + STORED_AT_ONCE);
+        for (const member of part) settle(member, values.get(idOf(member.key)));
+        if (at + part.length < this.#asked.length) await Promise.allSettled(part.map(({ fill }) => fill.outcome));
+      }
       for (const { fill, reject } of this.members) if (fill.isAborted) reject(fill.signal.reason);
     } catch (error) {
       for (const { reject } of this.members) reject(error);
@@ -96,6 +104,12 @@ export class Batch implements Runner {
     for (const { fill } of this.#asked) fill.noteLoaderEnd(run);
     this.#first.loaderEnded(run);
   }
+}
+
+/** A DataLoader gives an Error for a key that has failed. */
+function settle({ resolve, reject }: Member, value: unknown): void {
+  if (value instanceof Error) reject(value);
+  else resolve(value);
 }
 
 /** A Map by numbers would make all keys look deleted. @throws HengeError INVALID_ARGUMENT */

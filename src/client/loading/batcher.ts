@@ -12,7 +12,11 @@
 import type { Key } from '../base/key.js';
 import { eventLoop, setTimeout } from '../base/timers.js';
 import { Batch, type Batched, type Member } from './batch.js';
+import { OpenKeys } from './open-keys.js';
 import type { BatchLoader } from './options.js';
+
+/** The keys that wait for other processes are read again at this rate. */
+const POLLS_PER_MS_MAX = 10;
 
 /** One key's standing with its batcher. It begins as pending. */
 export class BatchEntry {
@@ -57,6 +61,8 @@ export class BatchEntry {
 }
 
 export class Batcher {
+  readonly open = new OpenKeys();
+  #pausedCount = 0;
   #pendingCount = 0;
   #ready: Member[] = [];
   #isDue = false;
@@ -78,6 +84,12 @@ export class Batcher {
     return this.#refreshes;
   }
 
+  /** The keys that are open, or wait for the batch of their refresh. */
+  get keyCount(): number {
+    const refreshes = this.#refreshes;
+    return this.open.count + (refreshes === undefined ? 0 : refreshes.#pendingCount + refreshes.#ready.length);
+  }
+
   addPending(count: number): void {
     this.#pendingCount += count;
     this.#dispatchSoon();
@@ -91,11 +103,16 @@ export class Batcher {
   /** A pause before the next read. It is shared, so the keys that another process gives up make one batch again. */
   pause(ms: number): Promise<void> {
     this.#pause ??= new Promise((resolve) => {
-      setTimeout(() => {
-        this.#endPause = resolve;
-        this.#dispatchSoon();
-      }, ms);
+      setTimeout(
+        () => {
+          this.#endPause = resolve;
+          this.#dispatchSoon();
+        },
+        Math.max(ms, this.#pausedCount / POLLS_PER_MS_MAX),
+      );
+      this.#pausedCount = 0;
     });
+    this.#pausedCount++;
     return this.#pause;
   }
 

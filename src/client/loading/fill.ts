@@ -109,6 +109,8 @@ interface Previous {
 
 export class Fill implements Batched {
   readonly load: Load;
+  /** The result of `run`. */
+  outcome: Promise<Outcome> | undefined;
   onAbort: Batched['onAbort'];
   callers = 0;
   /** The stamp of the read or loader that yields the value; Infinity while that has yet to begin. */

@@ -58,25 +58,30 @@ export class FlightCache {
 
   /** The first read of a call. Pass its error to `isUndecodable`, which spares a hit one promise. */
   first(task: Task, markers: TagRead[] | undefined): Promise<Judged> {
-    const { key, scope, tags, options, deadlineMs: ms } = task;
+    const { scope, tags, options, deadlineMs: ms } = task;
     const { loadStamps } = this.parts.tags;
     if (options.tags === undefined) loadStamps.readAhead(scope, ms);
     else loadStamps.readAheadTagged(scope, ms);
     if (options.refresh) return this.again(task, markers);
     const { read, deadlineMs } = options;
     const own = (read ?? deadlineMs ?? tags) === undefined ? undefined : { read, deadlineMs, tags };
-    return validated(task, this.#read(key, own, scope, markers));
+    return this.#readFor(task, own, markers);
   }
 
   /** A later read of an open call, from the leader. */
   again(task: Task, markers: TagRead[] | undefined): Promise<Judged> {
-    const { key, scope, deadlineMs, tags, bulks } = task;
+    const { deadlineMs, tags } = task;
+    const found = this.#readFor(task, { read: 'primary', deadlineMs, tags, uncounted: true }, markers);
+    return found.catch((error) => (isUndecodable(error) ? UNUSABLE : Promise.reject(error)));
+  }
+
+  #readFor(task: Task, options: GetOptions | undefined, markers: TagRead[] | undefined): Promise<Judged> {
     const { queues } = this.parts;
     const outer = queues.bulk;
-    queues.bulk ??= bulks?.next('read');
-    const found = this.#read(key, { read: 'primary', deadlineMs, tags, uncounted: true }, scope, markers);
+    queues.bulk ??= task.bulks?.next('read');
+    const found = this.#read(task.key, options, task.scope, markers);
     queues.bulk = outer;
-    return validated(task, found).catch((error) => (isUndecodable(error) ? UNUSABLE : Promise.reject(error)));
+    return validated(task, found);
   }
 
   /** The value, with the time until which it is fresh. The reads of the named tags' markers are added to `markers`. */

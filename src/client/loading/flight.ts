@@ -230,7 +230,7 @@ export class Flights {
     const read = { key, flags: readFlags(options.read, this.#base.settings.readFlags), isKept: found.isKept };
     if ('freshUntil' in found && this.#servesStale(task, found)) {
       if (found.isKept) this.#counts.nearHit(key, undefined);
-    } else if (found.isUnusable) this.#counts.unusable(read, CORRECTIONS.absent);
+    } else if (found.isUnusable) this.#counts.unusable(read, CORRECTIONS.unusable);
     else if (found.isBroken) this.#counts.unusable(read, Purpose.WAS_BROKEN);
     else if ('freshUntil' in found) {
       const isDead = found.freshUntil === Number.NEGATIVE_INFINITY;
@@ -328,6 +328,7 @@ export class Flights {
       else if ('value' in ended) this.#succeeded(task, ended, flight.isLatest);
     });
     const flight: Flight = { fill, outcome, home, isLatest: false };
+    fill.outcome = outcome;
     home.set(task.id, flight);
     return flight;
   }
@@ -359,7 +360,7 @@ export class Flights {
     void task.background?.add(flight.outcome);
     try {
       signal?.throwIfAborted();
-      const awaited = slowMs === Infinity ? flight.outcome : within(flight.outcome, slowMs);
+      const awaited = slowMs === Infinity ? flight.outcome : within(task, flight, slowMs);
       outcome = await (signal === undefined ? awaited : abortable(awaited, signal));
       if (outcome === undefined) {
         // The caller stays counted, so the load goes on when all others leave.
@@ -480,9 +481,13 @@ function isHit({ options }: Task, found: Judged): found is Judged & Freshness & 
 }
 
 /** Resolves to undefined if the outcome takes longer. */
-function within(outcome: Promise<Outcome>, ms: number): Promise<Outcome | undefined> {
+function within({ entry }: Task, { outcome, fill }: Flight, ms: number): Promise<Outcome | undefined> {
   return new Promise((resolve, reject) => {
-    const cancel = limitAppTime(() => resolve(undefined), ms);
+    const giveUp = (): void => {
+      // Once the loader has ended, the stale value is known to be outdated.
+      if (fill.loadSeconds === undefined) resolve(undefined);
+    };
+    const cancel = limitAppTime(entry ? () => entry.batcher.open.noteOverdue(entry.index, giveUp) : giveUp, ms);
     void outcome.then(resolve, reject).then(cancel);
   });
 }

@@ -1,4 +1,4 @@
-/** Makes the later requests of a long list keep to their connections' windows, like those of getMany and setMany. */
+/** Makes the requests of a long list keep to their connections' windows, like those of getMany and setMany. */
 
 import { Bulk } from '../calls/call.js';
 

@@ -1,5 +1,11 @@
-/** getOrSetMany: each distinct key is a call of getOrSet (flight.ts), and they share their loader (batcher.ts). */
+/**
+ * getOrSetMany: each distinct key is a call of getOrSet (flight.ts), and they share their loader (batcher.ts).
+ *
+ * A missing key costs memory, and a lease that must be renewed. So a long list reads on only until it has enough
+ * missing keys for a batch, and then waits for those.
+ */
 
+import { abortError } from '../base/abort.js';
 import { parseCount, shown } from '../base/arguments.js';
 import { resultOf } from '../base/background.js';
 import { wrongArgument } from '../base/errors.js';
@@ -12,6 +18,11 @@ import { idOf } from './ids.js';
 import { ListBulks } from './list-bulks.js';
 import { type BatchLoader, type GetOrSetManyOptions, LIST_OPTIONS, type Task } from './options.js';
 
+/** Their leases take 10,000 renewals a second. */
+const BATCH_KEYS_DEFAULT = 5_000;
+/** Fewer further keys are not worth their round trip. */
+const STEP_KEYS_MIN = 500;
+
 export interface ListCall {
   readonly keys: Iterable<Key>;
   readonly load: BatchLoader<Key, unknown>;
@@ -20,84 +31,114 @@ export interface ListCall {
   readonly note: ReadNote | undefined;
   /** The key as it is stored, without its namespace. */
   storedKeyOf(key: Key): Key;
-  /** Paces the first reads, and orders them with later calls, as for getMany. */
-  readAll(tasks: readonly Task[], read: (task: Task) => Promise<unknown>): Promise<unknown>;
 }
 
-/** @throws HengeError for a wrong argument, before any key is read */
-export function loadList(flights: Flights, list: ListCall): Promise<unknown[]> {
-  const { load, options, scope, note } = list;
-  const { tags, deadlineMs, stamp, background } = flights.taskOf('', load, options, scope, undefined, LIST_OPTIONS);
-  const { batchMax = Number.POSITIVE_INFINITY } = options;
-  const batcher = new Batcher(load, batchMax === Infinity ? batchMax : parseCount('batchMax', batchMax));
-  ackFlags(options.ack, 0);
-  const bulks = new ListBulks(options.deadlineMs === undefined);
-  const tasks: Task[] = [];
-  const indexes = new Map<string, number>();
-  const places = keysOf(list.keys).map((given) => {
-    checkKey(given);
-    const key = joinKeys(scope, list.storedKeyOf(given));
-    const id = idOf(key);
-    const index = indexes.get(id) ?? tasks.length;
-    if (index < tasks.length) return index;
-    indexes.set(id, index);
-    // The caller may reuse its buffer.
-    const entry = new BatchEntry(batcher, typeof given === 'string' ? given : copyOf(given), index);
-    const own = note && { nearHits: 0 };
-    tasks.push({ key, id, load, options, tags, deadlineMs, scope, stamp, background, note: own, entry, bulks });
-    return index;
-  });
-  const all = valuesOf(flights, tasks, list).then((values) => places.map((index) => values[index]));
-  const traced = note === undefined ? all : all.finally(() => sumUp(note, tasks, places));
-  return resultOf(traced, options.signal, background);
-}
+export class ListLoad {
+  /** The parts that the tasks of all keys have in common. */
+  readonly #common: Task;
+  readonly #batcher: Batcher;
+  readonly #bulks: ListBulks;
+  readonly #openMax: number;
+  /** The distinct keys, and the index among them of each of the caller's keys. */
+  readonly #keys: Key[] = [];
+  readonly #places: readonly number[];
+  readonly #values: unknown[] = [];
+  readonly #notes: ReadNote[] = [];
+  #hasFailed = false;
 
-/** Rejects with the first error. The other keys go on, and end their leases themselves. */
-function valuesOf(flights: Flights, tasks: readonly Task[], { readAll }: ListCall): Promise<unknown[]> {
-  return new Promise((resolve, reject) => {
-    const values: unknown[] = new Array(tasks.length);
-    let openCount = tasks.length;
-    if (openCount === 0) resolve(values);
-    const begin = (task: Task): Promise<unknown> => {
-      const entry = task.entry as BatchEntry;
-      const { found, result } = flights.begin(task);
-      void task.background?.add(result);
-      result.then(
-        (value) => {
-          entry.leave();
-          values[entry.index] = value;
-          if (--openCount === 0) resolve(values);
-        },
-        (error) => {
-          entry.leave();
-          reject(error);
-        },
-      );
-      return found.catch(leaveToResult);
-    };
-    readAll(tasks, begin).catch((error) => {
-      for (const { entry } of tasks) entry?.setPending(false);
-      reject(error);
+  /** @throws HengeError for a wrong argument */
+  constructor(
+    private readonly flights: Flights,
+    private readonly call: ListCall,
+  ) {
+    const { load, options, scope } = call;
+    this.#common = flights.taskOf('', load, options, scope, undefined, LIST_OPTIONS);
+    ackFlags(options.ack, 0);
+    const { batchMax = BATCH_KEYS_DEFAULT } = options;
+    this.#batcher = new Batcher(load, batchMax === Infinity ? batchMax : parseCount('batchMax', batchMax));
+    this.#openMax = Math.max(batchMax, BATCH_KEYS_DEFAULT);
+    this.#bulks = new ListBulks(options.deadlineMs === undefined);
+    const indexes = new Map<string, number>();
+    this.#places = Array.from(listed(call.keys), (key) => {
+      checkKey(key);
+      const id = idOf(key);
+      const index = indexes.get(id) ?? this.#keys.push(copyOf(key)) - 1;
+      indexes.set(id, index);
+      return index;
     });
-  });
-}
-
-const leaveToResult = (): undefined => undefined;
-const copyOf = (key: Uint8Array): Uint8Array => (Buffer.isBuffer(key) ? Buffer.from(key) : key.slice());
-
-function keysOf(keys: Iterable<Key>): Key[] {
-  if (typeof keys === 'object' && keys !== null && Symbol.iterator in keys) return Array.from(keys);
-  throw wrongArgument(`getOrSetMany needs a list of keys, not ${shown(keys)}`);
-}
-
-/** The keys wait side by side, so the longest wait is that of the call. */
-function sumUp(note: ReadNote, tasks: readonly Task[], places: readonly number[]): void {
-  note.outcomes = {};
-  for (const index of places) {
-    const { nearHits, outcome = nearHits > 0 ? 'nearHit' : 'hit', ...own } = (tasks[index] as Task).note as ReadNote;
-    note.outcomes[outcome] = (note.outcomes[outcome] ?? 0) + 1;
-    if (own.loadSeconds !== undefined) note.loadSeconds = Math.max(note.loadSeconds ?? 0, own.loadSeconds);
-    if (own.appSeconds !== undefined) note.appSeconds = Math.max(note.appSeconds ?? 0, own.appSeconds);
-    if (own.isAppError) note.isAppError = true;
   }
+
+  /** Rejects with the first error. The keys that have begun go on, and end their leases themselves. */
+  run(): Promise<unknown[]> {
+    const { note, options } = this.call;
+    const all = new Promise<unknown[]>((resolve, reject) => this.#loadAll(reject).then(resolve, reject));
+    const traced = note === undefined ? all : all.finally(() => this.#sumUp(note));
+    return resultOf(traced, options.signal, this.#common.background);
+  }
+
+  async #loadAll(fail: (error: unknown) => void): Promise<unknown[]> {
+    const [batcher, { signal }, { length }] = [this.#batcher, this.call.options, this.#keys];
+    while (this.#values.length < length && !this.#hasFailed) {
+      if (signal?.aborted) throw abortError(signal);
+      // The keys that have yet to begin are pending too.
+      batcher.addPending(1);
+      try {
+        for (let room = this.#openMax; room >= STEP_KEYS_MIN; room = this.#openMax - batcher.keyCount) {
+          const count = Math.min(room, BATCH_KEYS_DEFAULT, length - this.#values.length);
+          const reads = Array.from({ length: count }, () => this.#beginNext(fail));
+          if (this.#values.length === length) break;
+          await Promise.allSettled(reads);
+        }
+      } finally {
+        batcher.addPending(-1);
+      }
+      await batcher.open.emptied();
+    }
+    return this.#places.map((index) => this.#values[index]);
+  }
+
+  /** Returns the key's first read. */
+  #beginNext(fail: (error: unknown) => void): Promise<unknown> {
+    const { load, options, tags, deadlineMs, scope, stamp, background } = this.#common;
+    const [batcher, bulks, index] = [this.#batcher, this.#bulks, this.#values.push(undefined) - 1];
+    const entry = new BatchEntry(batcher, this.#keys[index] as Key, index);
+    const key = joinKeys(scope, this.call.storedKeyOf(entry.key));
+    const note = this.call.note && { nearHits: 0 };
+    if (note !== undefined) this.#notes.push(note);
+    const task = { key, id: idOf(key), load, options, tags, deadlineMs, scope, stamp, background, note, entry, bulks };
+    const { found, result } = this.flights.begin(task);
+    batcher.open.count++;
+    void background?.add(result);
+    const end = (value: unknown): void => {
+      this.#values[index] = value;
+      entry.leave();
+      batcher.open.end(index);
+    };
+    result.then(end, (error) => {
+      this.#hasFailed = true;
+      fail(error);
+      end(undefined);
+    });
+    return found;
+  }
+
+  /** The keys wait side by side, so the longest wait is that of the call. */
+  #sumUp(note: ReadNote): void {
+    note.outcomes = {};
+    for (const own of this.#places.flatMap((index) => this.#notes[index] ?? [])) {
+      const outcome = own.outcome ?? (own.nearHits > 0 ? 'nearHit' : 'hit');
+      note.outcomes[outcome] = (note.outcomes[outcome] ?? 0) + 1;
+      if (own.loadSeconds !== undefined) note.loadSeconds = Math.max(note.loadSeconds ?? 0, own.loadSeconds);
+      if (own.appSeconds !== undefined) note.appSeconds = Math.max(note.appSeconds ?? 0, own.appSeconds);
+      if (own.isAppError) note.isAppError = true;
+    }
+  }
+}
+
+/** The caller may reuse its buffer. */
+const copyOf = (key: Key): Key => (Buffer.isBuffer(key) ? Buffer.from(key) : key.slice());
+
+function listed(keys: Iterable<Key>): Iterable<Key> {
+  if (typeof keys === 'object' && keys !== null && Symbol.iterator in keys) return keys;
+  throw wrongArgument(`getOrSetMany needs a list of keys, not ${shown(keys)}`);
 }

@@ -93,7 +93,7 @@ export interface GetOrSetManyOptions<T = unknown, K extends Key = Key>
     | readonly string[]
     | ((value: T & (NonNullable<unknown> | null), key: K) => readonly string[])
     | undefined;
-  /** Most keys that one run of the loader gets. Default: no limit. */
+  /** Most keys that one run of the loader gets. Default 5,000. */
   readonly batchMax?: number | undefined;
 }
 

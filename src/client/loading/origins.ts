@@ -1,37 +1,64 @@
 /**
- * The queues of loads that wait for a permit, one for each *origin*. The client cannot see which backend a loader asks.
- * So loads count as those of one origin if they have the same loader's code, namespace and first part of the key.
+ * The queues of loads that wait for a permit, one for each *origin*. The client cannot see which backend a loader asks,
+ * so it goes by a path of what it can see:
+ *
+ *   the loader's code ──▶ the namespace and the first part of the key ──▶ the second part
+ *
+ * A step with many stalled branches is one origin: those are names of tenants or pages, and not of backends.
  */
 
 import { LinkedMap } from '../base/linked-map.js';
 import type { Task } from './options.js';
 import type { Ticket } from './ticket.js';
 
-/** Further origins share one queue. */
-const ORIGINS_MAX = 256;
-const FIRST_PART = /^[^:/]{1,32}[:/]/;
+/** With each further such number of origins, the paths of new ones are a step shorter. */
+const ORIGINS_MAX = 128;
+const STALLED_BRANCHES_MAX = 3;
+const FIRST_PARTS = /^([^:/]{1,32}[:/])?([^:/]{1,32}[:/])?/;
 const PART_WITH_ID = /(?<![^:/])[^:/\d]*\d[^:/]*/g;
 
-function originNameOf({ id, scope, load }: Task): string {
-  const prefix = scope + (FIRST_PART.exec(id.slice(scope.length))?.[0] ?? '');
-  return `${prefix.replace(PART_WITH_ID, '*')} ${Function.prototype.toString.call(load)}`;
+function pathOf({ id, scope, load }: Task): string[] {
+  const [, first = '', second = ''] = FIRST_PARTS.exec(id.slice(scope.length)) ?? [];
+  const parts = [scope + first, second].map((part) => part.replace(PART_WITH_ID, '*'));
+  return [Function.prototype.toString.call(load), ...parts];
 }
 
 export class Origin {
   /** Each load with its number in the order of arrival. */
   readonly queued = new LinkedMap<Ticket, number>();
+  readonly branches = new Map<string, Origin>();
+  /** Its stalled loaders, with those of its branches. */
   stalledCount = 0;
+  #stalledBranches = 0;
+  #ownStalled = 0;
 
-  /** Refreshes are an origin of their own, so that they hold up no miss. */
   constructor(
-    readonly name: string,
     readonly isBackground: boolean,
+    readonly parent?: Origin,
+    readonly name = '',
   ) {}
 
-  /** Origins without stalled loaders go first, and among equals the one whose load has waited longest. */
+  get isStalled(): boolean {
+    return this.stalledCount > 0 || this.isStalledAsWhole;
+  }
+
+  /** Many loaders with different code may hang on one backend, so that says nothing about the others. */
+  get isStalledAsWhole(): boolean {
+    if (this.parent === undefined) return false;
+    return this.#stalledBranches + this.#ownStalled > STALLED_BRANCHES_MAX || this.parent.isStalledAsWhole;
+  }
+
+  countStalled(change: 1 | -1, isOwn = true): void {
+    if (isOwn) this.#ownStalled += change;
+    this.stalledCount += change;
+    if (this.parent === undefined) return;
+    if (this.stalledCount === (change === 1 ? 1 : 0)) this.parent.#stalledBranches += change;
+    this.parent.countStalled(change, false);
+  }
+
+  /** Origins that are not stalled go first, and among equals the one whose load has waited longest. */
   goesBefore(other: Origin): boolean {
-    if (this.stalledCount > 0 !== other.stalledCount > 0) return this.stalledCount === 0;
-    return this.#firstNumber < other.#firstNumber;
+    return this.isStalled === other.isStalled ? this.#firstNumber < other.#firstNumber : other.isStalled;
   }
 
   get #firstNumber(): number {
@@ -41,25 +68,36 @@ export class Origin {
 
 /** The origins that have queued or stalled loads. */
 export class Origins {
-  readonly #known = new Map<string, Origin>();
+  /** Refreshes have origins of their own, so that they hold up no miss. */
+  readonly #foreground = new Origin(false);
+  readonly #background = new Origin(true);
+  readonly #inUse = new Set<Origin>();
 
   /** Call `tidy` afterwards, unless the origin gets a load. */
   of(task: Task, isBackground: boolean): Origin {
-    const own = `${isBackground} ${originNameOf(task)}`;
-    const name = this.#known.size < ORIGINS_MAX || this.#known.has(own) ? own : `${isBackground}`;
-    const origin = this.#known.get(name) ?? new Origin(name, isBackground);
-    this.#known.set(name, origin);
+    const path = pathOf(task);
+    let origin = isBackground ? this.#background : this.#foreground;
+    for (const [depth, name] of path.entries()) {
+      const isFull = this.#inUse.size >= (path.length - depth) * ORIGINS_MAX;
+      if (origin.isStalledAsWhole || (isFull && !origin.branches.has(name))) break;
+      const branch = origin.branches.get(name) ?? new Origin(isBackground, origin, name);
+      origin.branches.set(name, branch);
+      origin = branch;
+    }
+    this.#inUse.add(origin);
     return origin;
   }
 
   tidy(origin: Origin): void {
-    if (origin.queued.size + origin.stalledCount === 0) this.#known.delete(origin.name);
+    if (origin.queued.size + origin.stalledCount > 0) return;
+    this.#inUse.delete(origin);
+    if (origin.branches.size === 0 && origin.parent?.branches.delete(origin.name)) this.tidy(origin.parent);
   }
 
   /** The next load of those whose origins have room. */
   next(hasRoom: (origin: Origin) => boolean): Ticket | undefined {
     let best: Origin | undefined;
-    for (const origin of this.#known.values())
+    for (const origin of this.#inUse)
       if (origin.queued.size > 0 && hasRoom(origin) && (best === undefined || origin.goesBefore(best))) best = origin;
     return best?.queued.oldestKey;
   }

@@ -138,8 +138,8 @@ export class Permits {
     return !isBackground || isBelow(this.#background, this.#max / 2, ignoresStalled);
   }
 
-  readonly #hasRoomFor = ({ isBackground, stalledCount }: Origin): boolean =>
-    this.#hasRoom(isBackground, !this.#isStrict && stalledCount === 0);
+  readonly #hasRoomFor = ({ isBackground, isStalled }: Origin): boolean =>
+    this.#hasRoom(isBackground, !this.#isStrict && !isStalled);
 
   /** A waiter that does not run is a fill behind another. It needs a loan only if a loader may be waiting for it. */
   #mayLend(waiter: Ticket): boolean {
@@ -230,7 +230,7 @@ export class Permits {
     const origin = this.#stalled.get(ticket) ?? this.#origins.of(ticket.task, ticket.isBackground);
     if (isStalled) this.#stalled.set(ticket, origin);
     else this.#stalled.delete(ticket);
-    origin.stalledCount += isStalled ? 1 : -1;
+    origin.countStalled(isStalled ? 1 : -1);
     this.#origins.tidy(origin);
     this.#count(ticket, 'stalled', isStalled ? 1 : -1);
   }

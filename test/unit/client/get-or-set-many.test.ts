@@ -162,3 +162,27 @@ it('uses the near cache, and is traced as one call', async () => {
   expect([values, queries]).toEqual(['12CD', ['cd']]);
   expect(calls).toMatchObject([{ command: 'getOrSetMany', keyCount: 4, outcomes: { nearHit: 1, hit: 1, loaded: 2 } }]);
 });
+
+it('returns no stale value of a batch that it has waited for anyway', async () => {
+  const options = { ttl: 50, staleIfError: '1h', staleIfSlow: 5 };
+  for (const key of 'ax') await cache.getOrSet(key, () => '0', options);
+  await pass(100);
+  expect([await list(cache, 'bax', options), queries]).toEqual(['BA-', ['bax']]);
+});
+
+it("takes an Error in the result for that key's failure, as a DataLoader means it", async () => {
+  const result = new Map(Object.entries({ a: new Error('down'), b: 'B' }));
+  await expect(cache.getOrSetMany(['a', 'b'], () => result)).rejects.toThrow('down');
+  await pass(20);
+  expect(await cache.getMany(['a', 'b'])).toEqual([undefined, 'B']);
+});
+
+it('holds a bounded number of leases, however long it is', async () => {
+  await using fake = fakeHenge();
+  const keys = Array.from({ length: 11_000 }, (_, at) => `${at}`);
+  const load = vi.fn((missing: string[]) => new Map(missing.map((key) => [key, key])));
+  expect(await fake.getOrSetMany(keys, load)).toEqual(keys);
+  await fake.deleteMany(['0', '10999']);
+  await fake.getOrSetMany(keys, load);
+  expect(load.mock.calls.map(([missing]) => missing.length)).toEqual([5_000, 5_000, 1_000, 2]);
+});

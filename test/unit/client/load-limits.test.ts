@@ -49,9 +49,9 @@ it('an origin that hangs keeps to its limit, and holds up no other', async () =>
   await using cache = fakeHenge();
   const [reviews, users] = [new Backend(8_000), new Backend(20)];
   let ended = 0;
-  const hanging = times(150, (at) => cache.getOrSet(`review:${at}`, reviews.query).then(() => ended++));
+  const hanging = times(150, (at) => cache.getOrSet(`app:review:${at}`, reviews.query).then(() => ended++));
   await pass(10);
-  await times(300, (at) => cache.getOrSet(`user:${at}`, users.query));
+  await times(300, (at) => cache.getOrSet(`app:user:${at}`, users.query));
   expect([ended, reviews.openMost, users.openMost]).toEqual([0, 100, 100]);
   await hanging;
 });
@@ -77,4 +77,12 @@ it.each([undefined, 10])('refreshes that hang leave room for misses at loadsMax 
   await pass(10);
   expect(backend.open).toBe(limit / 2 + 1);
   await Promise.all([waiting, pass(9_000)]);
+});
+
+it.each(['*:page', 'page:*:html'])('names in keys like %s make no further origins', async (form) => {
+  await using cache = fakeHenge();
+  const backend = new Backend(2_000);
+  const nameOf = (at: number) => `${at}`.replace(/\d/g, (digit) => 'abcdefghij'.charAt(+digit));
+  await times(400, (at) => cache.getOrSet(form.replace('*', nameOf(at)), backend.query));
+  expect(backend.openMost).toBe(100);
 });
