@@ -69,7 +69,7 @@ typeOf(await cache.getOrSet('a', find, { validate: ofZod })).is<Sized | undefine
 export const parsed: Sized | undefined = await cache.getOrSet('a', fetchJson, { validate: ofZod });
 typeOf(await cache.getOrSetMany(ids, findAll, { validate: ofZod })).is<(Sized | undefined)[]>(true);
 typeOf(await cache.getOrSetMany(ids, findAll, { validate: ofValibot })).is<(Sized | undefined)[]>(true);
-typeOf(await users.getOrSet('a', () => query, { validate: (found: User) => found.lifetime > 0 })).is<User>(true);
+typeOf(await users.getOrSet('a', () => query, { validate: (found) => found.lifetime > 0 })).is<User>(true);
 
 await users.set('a', user);
 await users.setMany({ a: user });

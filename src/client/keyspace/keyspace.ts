@@ -289,7 +289,7 @@ export class Keyspace<V = unknown> {
   getOrSet<T extends V | undefined, Loaded = T>(
     key: Key,
     load: Loader<Loaded>,
-    options: Omit<GetOrSetOptions<T>, 'validate'> & { readonly validate: TypeCheck<T> },
+    options: Omit<GetOrSetOptions<T>, 'validate'> & { readonly validate: TypeCheck<T, Exclude<Loaded, undefined>> },
   ): Promise<T | (unknown extends Loaded ? never : Extract<Loaded, undefined>)>;
   getOrSet<T extends V | undefined>(
     key: Key,
@@ -304,10 +304,10 @@ export class Keyspace<V = unknown> {
    * Like `getOrSet` for each key, but one run of the loader gets all the missing ones. The values are in the order of
    * the keys, and undefined for a key that the loader has left out. Rejects with the first error of any key.
    */
-  getOrSetMany<T extends V, K extends Key = string>(
+  getOrSetMany<T extends V, K extends Key = string, Loaded = T>(
     keys: Iterable<K> & object,
-    load: BatchLoader<K, unknown>,
-    options: Omit<GetOrSetManyOptions<T, K>, 'validate'> & { readonly validate: TypeCheck<T> },
+    load: BatchLoader<K, Loaded>,
+    options: Omit<GetOrSetManyOptions<T, K>, 'validate'> & { readonly validate: TypeCheck<T, Loaded> },
   ): Promise<(T | undefined)[]>;
   getOrSetMany<T extends V, K extends Key = string>(
     keys: Iterable<K> & object,

@@ -60,8 +60,11 @@ export class FlightCache {
   first(task: Task, markers: TagRead[] | undefined): Promise<Judged> {
     const { scope, tags, options, deadlineMs: ms } = task;
     const { loadStamps } = this.parts.tags;
-    if (options.tags === undefined) loadStamps.readAhead(scope, ms);
-    else loadStamps.readAheadTagged(scope, ms);
+    // One reading serves all keys of a list.
+    if (!task.entry?.index) {
+      if (options.tags === undefined) loadStamps.readAhead(scope, ms);
+      else loadStamps.readAheadTagged(scope, ms);
+    }
     if (options.refresh) return this.again(task, markers);
     const { read, deadlineMs } = options;
     const own = (read ?? deadlineMs ?? tags) === undefined ? undefined : { read, deadlineMs, tags };

@@ -73,6 +73,8 @@ export type { Loader };
 
 /** How long after this client's clear tokens are in doubt. Nodes void them for a millisecond, plus clock skew. */
 const DOUBT_AFTER_CLEAR_MS = 250;
+/** Keys that refresh at once. Further ones stay stale until a later call. */
+const REFRESHES_MAX = 10_000;
 
 interface Flight {
   readonly fill: Fill;
@@ -82,6 +84,11 @@ interface Flight {
   /** No write and no newer flight came before the flight ended. */
   isLatest: boolean;
   isFailureReported?: boolean;
+}
+
+export interface KeyListener {
+  resolved(task: Task, value: unknown): void;
+  follow(task: Task, result: Promise<unknown>): void;
 }
 
 export class Flights {
@@ -130,11 +137,15 @@ export class Flights {
     return resultOf(this.#settle(task, this.#first(task, kept, read), read), options.signal, task.background);
   }
 
-  /** Begins one key of a list. `found` is its first read. */
-  begin(task: Task): { readonly found: Promise<unknown>; readonly result: Promise<unknown> } {
+  /** Begins one key of a list, and returns its first read. Hot path: a hit is handed over without another promise. */
+  begin(task: Task, list: KeyListener): Promise<unknown> {
     const read = nextRead(this.#base, task);
-    const found = this.#first(task, this.#base.cache.near(task.key, task.options), read);
-    return { found, result: this.#settle(task, found, read) };
+    const first = this.#first(task, this.#base.cache.near(task.key, task.options), read);
+    const decide = (found?: Judged): void => {
+      if (found !== undefined && isHit(task, found)) list.resolved(task, this.#decide(task, found, read));
+      else list.follow(task, this.#settle(task, first, read));
+    };
+    return first.then(decide, () => decide());
   }
 
   /** @throws HengeError for a wrong argument */
@@ -426,7 +437,8 @@ export class Flights {
   }
 
   #revalidate(task: Task, stale: Freshness): void {
-    if (!this.#revalidating.has(task.id) && this.#base.permits.hasRoomForRefresh(task)) {
+    const isNew = !this.#revalidating.has(task.id) && this.#revalidating.size < REFRESHES_MAX;
+    if (isNew && this.#base.permits.hasRoomForRefresh(task)) {
       // After an error the value stays stale, and a later caller tries again.
       const begun = this.#refresh({ ...task, entry: task.entry?.forRefresh() }, stale).catch(() => true);
       this.#revalidating.set(task.id, begun);

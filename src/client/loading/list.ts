@@ -13,7 +13,7 @@ import { checkKey, joinKeys, type Key } from '../base/key.js';
 import { ackFlags } from '../calls/options.js';
 import type { ReadNote } from '../reading/counts.js';
 import { BatchEntry, Batcher } from './batcher.js';
-import type { Flights } from './flight.js';
+import type { Flights, KeyListener } from './flight.js';
 import { idOf } from './ids.js';
 import { ListBulks } from './list-bulks.js';
 import { type BatchLoader, type GetOrSetManyOptions, LIST_OPTIONS, type Task } from './options.js';
@@ -33,7 +33,7 @@ export interface ListCall {
   storedKeyOf(key: Key): Key;
 }
 
-export class ListLoad {
+export class ListLoad implements KeyListener {
   /** The parts that the tasks of all keys have in common. */
   readonly #common: Task;
   readonly #batcher: Batcher;
@@ -44,7 +44,8 @@ export class ListLoad {
   readonly #places: readonly number[];
   readonly #values: unknown[] = [];
   readonly #notes: ReadNote[] = [];
-  #hasFailed = false;
+  /** Undefined once the call has failed. */
+  #reject: ((error: unknown) => void) | undefined;
 
   /** @throws HengeError for a wrong argument */
   constructor(
@@ -59,7 +60,7 @@ export class ListLoad {
     this.#openMax = Math.max(batchMax, BATCH_KEYS_DEFAULT);
     this.#bulks = new ListBulks(options.deadlineMs === undefined);
     const indexes = new Map<string, number>();
-    this.#places = Array.from(listed(call.keys), (key) => {
+    this.#places = [...listed(call.keys)].map((key) => {
       checkKey(key);
       const id = idOf(key);
       const index = indexes.get(id) ?? this.#keys.push(copyOf(key)) - 1;
@@ -71,23 +72,27 @@ export class ListLoad {
   /** Rejects with the first error. The keys that have begun go on, and end their leases themselves. */
   run(): Promise<unknown[]> {
     const { note, options } = this.call;
-    const all = new Promise<unknown[]>((resolve, reject) => this.#loadAll(reject).then(resolve, reject));
+    const all = new Promise<unknown[]>((resolve, reject) => {
+      this.#reject = reject;
+      this.#loadAll().then(resolve, reject);
+    });
     const traced = note === undefined ? all : all.finally(() => this.#sumUp(note));
     return resultOf(traced, options.signal, this.#common.background);
   }
 
-  async #loadAll(fail: (error: unknown) => void): Promise<unknown[]> {
+  async #loadAll(): Promise<unknown[]> {
     const [batcher, { signal }, { length }] = [this.#batcher, this.call.options, this.#keys];
-    while (this.#values.length < length && !this.#hasFailed) {
+    while (this.#values.length < length && this.#reject !== undefined) {
       if (signal?.aborted) throw abortError(signal);
       // The keys that have yet to begin are pending too.
       batcher.addPending(1);
       try {
         for (let room = this.#openMax; room >= STEP_KEYS_MIN; room = this.#openMax - batcher.keyCount) {
           const count = Math.min(room, BATCH_KEYS_DEFAULT, length - this.#values.length);
-          const reads = Array.from({ length: count }, () => this.#beginNext(fail));
+          const reads: Promise<unknown>[] = [];
+          while (reads.length < count) reads.push(this.#beginNext());
           if (this.#values.length === length) break;
-          await Promise.allSettled(reads);
+          await Promise.all(reads);
         }
       } finally {
         batcher.addPending(-1);
@@ -98,28 +103,38 @@ export class ListLoad {
   }
 
   /** Returns the key's first read. */
-  #beginNext(fail: (error: unknown) => void): Promise<unknown> {
+  #beginNext(): Promise<unknown> {
     const { load, options, tags, deadlineMs, scope, stamp, background } = this.#common;
-    const [batcher, bulks, index] = [this.#batcher, this.#bulks, this.#values.push(undefined) - 1];
+    const batcher = this.#batcher;
+    const bulks = this.#bulks;
+    const index = this.#values.push(undefined) - 1;
     const entry = new BatchEntry(batcher, this.#keys[index] as Key, index);
     const key = joinKeys(scope, this.call.storedKeyOf(entry.key));
     const note = this.call.note && { nearHits: 0 };
     if (note !== undefined) this.#notes.push(note);
     const task = { key, id: idOf(key), load, options, tags, deadlineMs, scope, stamp, background, note, entry, bulks };
-    const { found, result } = this.flights.begin(task);
+    const read = this.flights.begin(task, this);
     batcher.open.count++;
-    void background?.add(result);
-    const end = (value: unknown): void => {
-      this.#values[index] = value;
-      entry.leave();
-      batcher.open.end(index);
-    };
-    result.then(end, (error) => {
-      this.#hasFailed = true;
-      fail(error);
-      end(undefined);
-    });
-    return found;
+    return background?.add(read) ?? read;
+  }
+
+  resolved(task: Task, value: unknown): void {
+    const entry = task.entry as BatchEntry;
+    this.#values[entry.index] = value;
+    entry.leave();
+    this.#batcher.open.end(entry.index);
+  }
+
+  follow(task: Task, result: Promise<unknown>): void {
+    void task.background?.add(result);
+    result.then(
+      (value) => this.resolved(task, value),
+      (error) => {
+        this.#reject?.(error);
+        this.#reject = undefined;
+        this.resolved(task, undefined);
+      },
+    );
   }
 
   /** The keys wait side by side, so the longest wait is that of the call. */

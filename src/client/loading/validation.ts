@@ -18,7 +18,7 @@ export interface StandardSchema<Output = unknown> {
 }
 
 /** A check that also gives the value's type. */
-export type TypeCheck<T> = StandardSchema<T> | ((value: unknown) => value is T);
+export type TypeCheck<T, Loaded = unknown> = StandardSchema<T> | ((value: Loaded) => value is Loaded & T);
 
 type Validator = StandardSchema | ((value: never) => unknown);
 
