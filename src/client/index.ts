@@ -39,7 +39,13 @@ export type { LargeOptions, LargeValuesOption } from './large/settings.js';
 export type { ByteSource } from './large/write-stream.js';
 export type { Loader } from './loading/flight.js';
 export type { LoaderRun } from './loading/loader-run.js';
-export type { BatchLoader, GetOrSetManyOptions, GetOrSetOptions, LoadingOptions } from './loading/options.js';
+export type {
+  BatchLoader,
+  GetOrSetManyOptions,
+  GetOrSetOptions,
+  LoadingOptions,
+  LoadOptions,
+} from './loading/options.js';
 export type { StandardSchema, TypeCheck } from './loading/validation.js';
 export type { LockCounts } from './locks/locks.js';
 export type { HeldLock, Lock, LockHolder, LockOptions } from './locks/options.js';

@@ -141,11 +141,16 @@ export class Flights {
   begin(task: Task, list: KeyListener): Promise<unknown> {
     const read = nextRead(this.#base, task);
     const first = this.#first(task, this.#base.cache.near(task.key, task.options), read);
-    const decide = (found?: Judged): void => {
-      if (found !== undefined && isHit(task, found)) list.resolved(task, this.#decide(task, found, read));
-      else list.follow(task, this.#settle(task, first, read));
+    const decide = (found: Judged): void => {
+      try {
+        const result = this.#decide(task, found, read);
+        if (result instanceof Promise) list.follow(task, result);
+        else list.resolved(task, result);
+      } catch (error) {
+        list.follow(task, Promise.reject(error));
+      }
     };
-    return first.then(decide, () => decide());
+    return first.then(decide, () => list.follow(task, this.#settle(task, first, read)));
   }
 
   /** @throws HengeError for a wrong argument */

@@ -42,13 +42,17 @@ export type BatchLoader<K extends Key, T> = (
   context: Parameters<Loader<T>>[0],
 ) => ReadonlyMap<Key, T | undefined> | PromiseLike<ReadonlyMap<Key, T | undefined>>;
 
-/** Options of `getOrSet`. Its `deadlineMs` holds for each request, and not for the loader. */
-export interface GetOrSetOptions<T = unknown> extends CallOptions, TagOptions {
+/** Options of `getOrSet`. */
+export interface GetOrSetOptions<T = unknown> extends LoadOptions<T>, TagOptions {
   /**
    * How long a loaded value is fresh, or a function of the value that returns it. If it returns 0 or less, the value is
    * not stored. It is not called for undefined. Default: the client's `ttl`.
    */
   readonly ttl?: Ttl | ((value: T & (NonNullable<unknown> | null)) => Ttl) | undefined;
+}
+
+/** Options of `getOrSet` and `getOrSetMany`. Their `deadlineMs` holds for each request, and not for the loader. */
+export interface LoadOptions<T = unknown> extends CallOptions {
   /** Protects a loaded value from eviction until it expires. Needs a ttl. */
   readonly protect?: boolean | undefined;
   /**
@@ -84,8 +88,7 @@ export interface GetOrSetOptions<T = unknown> extends CallOptions, TagOptions {
 }
 
 /** Options of `getOrSetMany`. They hold for each key. */
-export interface GetOrSetManyOptions<T = unknown, K extends Key = Key>
-  extends Omit<GetOrSetOptions<T>, 'ttl' | 'tags'> {
+export interface GetOrSetManyOptions<T = unknown, K extends Key = Key> extends LoadOptions<T> {
   /** As for `getOrSet`, but a function also gets the key. */
   readonly ttl?: Ttl | ((value: T & (NonNullable<unknown> | null), key: K) => Ttl) | undefined;
   /** The tags of all values, or a function that returns those of a loaded value. */
