@@ -108,7 +108,7 @@ export class Batch implements Runner {
 
 /** A DataLoader gives an Error for a key that has failed. */
 function settle({ resolve, reject }: Member, value: unknown): void {
-  if (value instanceof Error) reject(value);
+  if (value instanceof Error || types.isNativeError(value)) reject(value);
   else resolve(value);
 }
 

@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { runInNewContext } from 'node:vm';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { commandChannel } from '../../../src/client/keyspace/tracing.js';
 import { fakeHenge } from '../../../src/client/testing/index.js';
@@ -171,7 +172,7 @@ it('returns no stale value of a batch that it has waited for anyway', async () =
 });
 
 it("takes an Error in the result for that key's failure, as a DataLoader means it", async () => {
-  const result = new Map(Object.entries({ a: new Error('down'), b: 'B' }));
+  const result = new Map(Object.entries({ a: runInNewContext("new Error('down')"), b: 'B' }));
   await expect(cache.getOrSetMany(['a', 'b'], () => result)).rejects.toThrow('down');
   await pass(20);
   expect(await cache.getMany(['a', 'b'])).toEqual([undefined, 'B']);
