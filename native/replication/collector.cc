@@ -1,5 +1,8 @@
 #include "collector.h"
 
+#include <algorithm>
+#include <tuple>
+
 #include "../store/visit.h"
 #include "item_record.h"
 
@@ -10,6 +13,27 @@ namespace {
 constexpr uint64_t ITEMS_FROM = SEGMENT_END;
 constexpr uint32_t LOCKS_PER_COLLECT = 32;
 constexpr uint32_t GHOSTS_PER_LOCK = 256;
+constexpr size_t RECENT_KEYS_PER_LOCK = 128;
+
+// Leaves the distinct keys for one lock, in the order of their positions from `from` on. False: more follow.
+template <typename PositionOf>
+bool keepNextKeys(std::vector<KeyPlace>* places, uint64_t from, PositionOf positionOf) {
+  const auto orderOf = [&](const KeyPlace& one) { return std::make_tuple(positionOf(one), +one.hash, +one.slot); };
+  const auto isBefore = [&](const KeyPlace& a, const KeyPlace& b) { return orderOf(a) < orderOf(b); };
+  const auto first = places->begin();
+  const auto end = std::remove_if(first, places->end(), [&](const KeyPlace& one) { return positionOf(one) < from; });
+  auto kept = end;
+  if (static_cast<size_t>(end - first) > RECENT_KEYS_PER_LOCK) {
+    std::nth_element(first, first + RECENT_KEYS_PER_LOCK, end, isBefore);
+    const uint64_t last = positionOf(first[RECENT_KEYS_PER_LOCK]);
+    kept = std::remove_if(first, end, [&](const KeyPlace& one) { return positionOf(one) > last; });
+  }
+  const bool areAll = kept == end;
+  std::sort(first, kept, isBefore);
+  const auto isSame = [](const KeyPlace& a, const KeyPlace& b) { return a.hash == b.hash && a.slot == b.slot; };
+  places->erase(std::unique(first, kept, isSame), places->end());
+  return areAll;
+}
 
 void addRecord(Collected* out, const Item& item) {
   appendItemRecord(&out->bytes, item);
@@ -84,9 +108,8 @@ uint64_t Collector::collectGone(const Extract& wanted, uint64_t from, Collected*
   uint64_t at = from;
   // At least one ghost is passed even if the floors have filled the frame, since cursor 0 would end the segment.
   const auto goesOn = [&] { return at < ghosts.size() && (at == 0 || out->bytes.size() < wanted.bytesMax); };
-  while (goesOn()) {
-    const Hold hold(store_.locker(), &view_.segments[wanted.segment]);
-    for (uint32_t i = 0; i < GHOSTS_PER_LOCK && goesOn(); i++, at++) {
+  const auto passUpTo = [&](uint64_t end) {
+    for (; at < end && goesOn(); at++, visited_++) {
       const VersionGhosts::Ghost& ghost = ghosts.at(static_cast<uint32_t>(at));
       if (ghost.hash == 0 || !isWanted(ghost.slot)) continue;
       if (writtenAtMs(ghost.version(), view_.segments[wanted.segment].clock >> 16) < wanted.sinceMs) continue;
@@ -97,8 +120,47 @@ uint64_t Collector::collectGone(const Extract& wanted, uint64_t from, Collected*
       item.version = ghost.version();
       addRecord(out, item);
     }
+    return at >= end;
+  };
+  const RecentWrites& recent = store_.writer().recent();
+  while (goesOn()) {
+    const Hold hold(store_.locker(), &view_.segments[wanted.segment]);
+    if (!recent.coversGhosts(wanted.segment, wanted.sinceMs)) {
+      passUpTo(at + GHOSTS_PER_LOCK);
+      continue;
+    }
+    const auto endOf = [&](const KeyPlace& place) { return ghosts.firstOf(place.hash) + VersionGhosts::WAYS; };
+    recent.list(wanted.segment, wanted.mask, wanted.sinceMs, &places_);
+    const bool areAll = keepNextKeys(&places_, at + 1, endOf);
+    for (const KeyPlace& place : places_) {
+      at = std::max<uint64_t>(at, ghosts.firstOf(place.hash));
+      if (!passUpTo(endOf(place))) return at;
+    }
+    if (areAll) return ghosts.size();
   }
   return at;
+}
+
+// Like Store::visitHomes, for the keys that were written since the wanted moment. Nothing: those are not known.
+template <typename Visit>
+std::optional<uint64_t> Collector::visitRecent(const Extract& wanted, uint64_t from, Visit visit) {
+  const RecentWrites& recent = store_.writer().recent();
+  const Guard guard(store_.locker(), &view_.segments[wanted.segment]);
+  if (!guard.holds()) return from;
+  if (!recent.coversRecords(wanted.segment, wanted.sinceMs)) return std::nullopt;
+  Index index(view_, wanted.segment, store_.workerIndex());
+  const uint64_t order = index.segment().order % CURSORS_PER_RANK;
+  const auto cursorOf = [&](const KeyPlace& place) { return index.rankOf(place.hash) * CURSORS_PER_RANK + order; };
+  recent.list(wanted.segment, wanted.mask, wanted.sinceMs, &places_);
+  const bool areAll = keepNextKeys(&places_, from % CURSORS_PER_RANK == order ? from : 0, cursorOf);
+  for (const KeyPlace& place : places_) __builtin_prefetch(index.homeBucket(place.hash));
+  for (const KeyPlace& place : places_) {
+    const Entry entries[] = {index.findLiveHash(place.hash, place.slot), index.findTombstone(place.hash, place.slot)};
+    for (const Entry& entry : entries) {
+      if (entry.exists() && !visit(index, entry, place)) return cursorOf(place);
+    }
+  }
+  return areAll ? SEGMENT_END : cursorOf(places_.back()) + CURSORS_PER_RANK;
 }
 
 // Returns the cursor to go on at. HOT while a node joins or returns: every item passes here, and is written straight
@@ -110,6 +172,7 @@ uint64_t Collector::collectItems(const Extract& wanted, uint64_t from, Collected
   uint64_t last = SEGMENT_END;
   const auto add = [&](Index& index, const Entry& entry, const KeyPlace& place) {
     const Record record(view_, entry.offset());
+    visited_++;
     if (wanted.sinceMs != 0 && writtenAtMs(record.version(), clock >> 16) < wanted.sinceMs) return true;
     // A hidden item would spoil a complete copy, from which it would come back (docs/internals/replication.md, rule
     // 20).
@@ -134,8 +197,11 @@ uint64_t Collector::collectItems(const Extract& wanted, uint64_t from, Collected
     return true;
   };
   uint64_t at = from;
+  bool mayBeRecent = wanted.sinceMs != 0;
   for (uint32_t i = 0; i < LOCKS_PER_COLLECT && at < SEGMENT_END && out->bytes.size() < wanted.bytesMax; i++) {
-    const uint64_t next = store_.visitHomes(wanted.segment, at, HOMES_PER_LOCK, wanted.mask, add);
+    const std::optional<uint64_t> recent = mayBeRecent ? visitRecent(wanted, at, add) : std::nullopt;
+    mayBeRecent = recent.has_value();
+    const uint64_t next = recent ? *recent : store_.visitHomes(wanted.segment, at, HOMES_PER_LOCK, wanted.mask, add);
     if (next == at) break;  // the frame is full, or another worker holds the lock for long
     at = next;
   }

@@ -4,9 +4,14 @@
 //
 //   cursor   0 .. number of version ghosts     the segment's floors, then its version ghosts
 //            ITEMS_FROM + a walk's cursor      its items and tombstones (store/visit.h)
+//
+// Young versions are looked up by the segment's recent writes, if those reach back far enough. That has the order and
+// the cursors of the walk, so either may go on where the other has stopped.
 #pragma once
 
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "../store/store.h"
 #include "copies.h"
@@ -30,14 +35,20 @@ class Collector {
   // link. If there is neither, the version `gone` travels as an expired tombstone. False: that is zero too, or the link
   // has no room.
   bool describe(const KeyPlace& place, int link, Written* out, const Version& gone = {});
+  // The records and ghosts that this collector has looked at.
+  uint64_t visited() const { return visited_; }
 
  private:
+  template <typename Visit>
+  std::optional<uint64_t> visitRecent(const Extract& wanted, uint64_t from, Visit visit);
   uint64_t collectGone(const Extract& wanted, uint64_t from, Collected* out);
   uint64_t collectItems(const Extract& wanted, uint64_t from, Collected* out);
 
   Store& store_;
   View& view_;
   Copies& copies_;
+  uint64_t visited_ = 0;
+  std::vector<KeyPlace> places_;
   std::string described_;  // key and value of the last describe()
 };
 

@@ -88,6 +88,7 @@ void Intake::noteArrival(const Item& item, const Entry& entry, uint16_t slot) {
 
 // Removes the key's older record, and remembers `version` as a ghost.
 void Intake::forgetOlder(Index* index, const Entry& entry, const KeyPlace& place, const Version& version) {
+  writer_.recent().note(place, version);
   if (entry.exists()) index->remove(entry);
   view_.rememberVersion(place.hash, place.slot, version);
 }

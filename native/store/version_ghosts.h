@@ -61,6 +61,8 @@ class VersionGhosts {
   }
 
   uint32_t size() const { return sets_ * WAYS; }
+  // The number of the first of the ghosts among which the key's may be.
+  uint32_t firstOf(uint64_t hash) const { return static_cast<uint32_t>(setOf(hash) - entries_); }
   const Ghost& at(uint32_t number) const { return entries_[number]; }
 
   // Forgets the slot's ghosts up to this version.

@@ -69,6 +69,7 @@ void Writer::close() {
 
 // Reads all regions, ten times a second whatever the load: this corrects the count that estimateFree() relies on.
 void Writer::tick() {
+  recent_.tick();
   evictor_.tick(nowMs_);
   if (Pool(view_).countFree() < 3 + (view_.regionCount >= 512 ? 6u : 0u)) evictor_.step(256, nowMs_);
 }
@@ -84,6 +85,7 @@ Log* Writer::logFor(const Draft& draft) {
 // Under the lock, into a log that has room: nothing here can fail.
 void Writer::store(Log* log, Index* index, const Entry& entry, const KeyPlace& place, const Draft& draft,
                    bool sharesFragments) {
+  recent_.note(place, draft.version);
   const uint32_t staged = view_.offsetOf(log->headAt());
   const uint32_t bytes = log->write(draft);
   const Record before = entry.exists() ? Record(view_, entry.offset()) : Record();
@@ -94,7 +96,7 @@ void Writer::store(Log* log, Index* index, const Entry& entry, const KeyPlace& p
     if (!wasJustWritten) countWritten(before, bytes + draft.fragmentBytes());
     return;
   }
-  publish(index, entry, place, log->commit(bytes), draft, sharesFragments);
+  link(index, entry, place, log->commit(bytes), draft, sharesFragments);
 }
 
 uint32_t Writer::append(const Draft& draft) {
@@ -105,6 +107,12 @@ uint32_t Writer::append(const Draft& draft) {
 
 void Writer::publish(Index* index, const Entry& entry, const KeyPlace& place, uint32_t offset, const Draft& draft,
                      bool sharesFragments) {
+  recent_.note(place, draft.version);
+  link(index, entry, place, offset, draft, sharesFragments);
+}
+
+void Writer::link(Index* index, const Entry& entry, const KeyPlace& place, uint32_t offset, const Draft& draft,
+                  bool sharesFragments) {
   const Record record(view_, offset);
   view_.side->header().valueSizes.noteStored(draft.valueBytes);
   countWritten(record, record.size() + draft.fragmentBytes());

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "evictor.h"
+#include "recent_writes.h"
 
 namespace henge {
 
@@ -50,13 +51,17 @@ class Writer {
   uint32_t append(const Draft& draft);
   void publish(Index* index, const Entry& entry, const KeyPlace& place, uint32_t offset, const Draft& draft,
                bool sharesFragments);
+  const RecentWrites& recent() const { return recent_; }
 
  private:
+  void link(Index* index, const Entry& entry, const KeyPlace& place, uint32_t offset, const Draft& draft,
+            bool sharesFragments);
   void countWritten(const Record& record, uint32_t bytes);
   bool overwrite(const Entry& entry, uint32_t staged, bool sharesFragments);
   uint32_t inlineBytesOf(std::string_view key, std::string_view value) const;
 
   View& view_;
+  RecentWrites recent_{view_};
   const uint32_t workerIndex_;
   const uint64_t& nowMs_;
   Log new_;

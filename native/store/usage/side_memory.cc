@@ -9,6 +9,7 @@
 #include <cstdio>
 
 #include "../forgotten_keys.h"
+#include "../recent_writes.h"
 #include "repeat_notes.h"
 
 namespace henge {
@@ -37,7 +38,8 @@ SideMemory::SideMemory(const Constants& constants)
       blocksAt_(toWholePages(TABLES_AT + (size_t{recent_.count} + sampled_.count) * sizeof(RemovalSet) +
                              followedSets_ * sizeof(FollowedSet))),
       samplesAt_(blocksAt_ + toWholePages(Occupancy::BLOCKS_MAX * sizeof(SampleBlock))),
-      forgottenAt_(samplesAt_ + toWholePages(constants.regionCount * sizeof(RegionSample))),
+      writesAt_(samplesAt_ + toWholePages(constants.regionCount * sizeof(RegionSample))),
+      forgottenAt_(writesAt_ + toWholePages(RecentWrites::bytesFor(constants))),
       bytes_(forgottenAt_ + toWholePages(ForgottenKeys::bytesFor(constants))) {}
 
 SideMemory::~SideMemory() {

@@ -2,7 +2,7 @@
 // requests were slow (docs/operating/usage.md).
 //
 //   | header | a Notebook for each worker index | recent removals | sampled removals | followed keys |
-//   | sums of samples | samples of regions | forgotten keys |
+//   | sums of samples | samples of regions | recent writes | forgotten keys |
 //
 // It is shared like the arena, but no part of it: it begins empty with every start, so it has no format to keep, and it
 // takes no room from items. Nothing in it is locked. A race or a death may spoil a figure, and readers check every
@@ -95,6 +95,8 @@ class SideMemory {
   // The tables of ../occupancy.h: BLOCKS_MAX blocks, and a sample for each region.
   SampleBlock* sampleBlocks() const { return reinterpret_cast<SampleBlock*>(base_ + blocksAt_); }
   RegionSample* regionSamples() const { return reinterpret_cast<RegionSample*>(base_ + samplesAt_); }
+  // The bytes of ../recent_writes.h.
+  char* recentWrites() const { return base_ + writesAt_; }
   // The bytes of ../forgotten_keys.h.
   char* forgottenKeys() const { return base_ + forgottenAt_; }
   void zeroForgottenKeys() const;
@@ -110,6 +112,7 @@ class SideMemory {
   uint32_t followedSets_;
   size_t blocksAt_;
   size_t samplesAt_;
+  size_t writesAt_;
   size_t forgottenAt_;
   size_t bytes_;
   char* base_ = nullptr;
