@@ -27,6 +27,7 @@ import { heavySuite } from './heavy.js';
 import { hitsSuite } from './hits.js';
 import { httpSuite } from './http.js';
 import { importSuite } from './import.js';
+import { rollingSuite } from './large/rolling.js';
 import { largeSuite } from './large.js';
 import { membersSuite } from './members.js';
 import { nodeSuite } from './node.js';
@@ -66,7 +67,12 @@ const TOPICS: Readonly<Record<string, readonly SuiteGroup[]>> = {
     merged('http', '/v1/cache, and an Express route with a session and a rate limiter', httpSuite, expressSuite),
     merged('isolation', "an ordinary client's latency beside abuse and heavy commands", abuseSuite, heavySuite),
     alone(memorySuite),
-    alone(largeSuite),
+    merged(
+      'large',
+      'a full node of 12 GiB, and rolling restarts with 20 million items a node',
+      largeSuite,
+      rollingSuite,
+    ),
     merged('hits', 'a full memory: misses on traces, and the cost of eviction', hitsSuite, evictionSuite),
     alone(curveSuite),
   ],

@@ -92,6 +92,7 @@ const GOALS: ReadonlyMap<string, Goal> = new Map([
   ['rebalance.restart.hits', correctness(ratioAtLeast(0.99))],
   ['rebalance.restart.sent', performance(ratioAtMost(0.05))],
   ...scaleGoals(),
+  ...rollingGoals(),
   ...outageGoals(),
   ...regionGoals(),
   ['hotKeys.zipf', performance(valueAtMost(1.25))],
@@ -191,6 +192,15 @@ function scaleGoals(): [string, Goal][] {
     ]),
     ...['plain', 'tags1', 'tags20', 'tags1000'].flatMap((name) => none(name, ['missing', 'evicted', 'failed'])),
   ];
+}
+
+/** A rolling restart loses nothing. Whether a write meets its default deadline also depends on the machine. */
+function rollingGoals(): [string, Goal][] {
+  return ['large.rolling.arena', 'large.rolling.empty'].flatMap((id): [string, Goal][] => [
+    ...['lost', 'missing'].map((count): [string, Goal] => [`${id}.${count}`, NONE]),
+    [`${id}.failed`, performance(valueAtMost(0))],
+    ...['stop', 'return'].map((step): [string, Goal] => [`${id}.${step}.slowest`, performance(valueAtMost(100))]),
+  ]);
 }
 
 /** From the fifth second of an outage on, the median call must take no longer than with a slow cache. */

@@ -41,6 +41,7 @@ SUITE is a suite of the list, or one of the parts in its brackets.
   --traces    a folder of real traces, for hits and curve
   --kill      for client: kills workers under the load instead
   --memory    for large: the size of the node; 12gb by default, or 512mb with --quick
+  --items     for rolling: the items of each large node; 20e6 by default, or 200e3 with --quick
 
 The exit status is 1 when a part fails or misses a goal of correctness, such as that no write is lost, and 2 for
 wrong usage. A missed goal of speed or size leaves it at 0.`;
@@ -55,6 +56,7 @@ const OPTIONS = {
   traces: { type: 'string' },
   kill: { type: 'boolean' },
   memory: { type: 'string' },
+  items: { type: 'string' },
   only: { type: 'string' },
   offline: { type: 'boolean' },
   tiny: { type: 'boolean' },
@@ -76,7 +78,10 @@ const COMMANDS = new Map<string, Command>([
   ['publish', { flags: [], words: [0, 1], run: ([result]) => print(publish(result)) }],
   ...SUITE_NAMES.map((name): [string, Command] => [
     name,
-    { flags: ['quick', 'html', 'json', 'traces', 'kill', 'memory', 'only', 'offline'], run: () => runSuite(name) },
+    {
+      flags: ['quick', 'html', 'json', 'traces', 'kill', 'memory', 'items', 'only', 'offline'],
+      run: () => runSuite(name),
+    },
   ]),
 ]);
 
@@ -88,6 +93,7 @@ const choices = {
   tracesFolder: values.traces,
   isKilling: Boolean(values.kill),
   memory: values.memory,
+  items: values.items,
   only: values.only,
 };
 process.exitCode = await main();

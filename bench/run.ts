@@ -7,7 +7,7 @@ import type { Context, Measurement, Suite } from './suite.js';
 import { missedCorrectness } from './suite-report.js';
 import { hengeVersion } from './versions.js';
 
-export type Choices = Pick<Context, 'isQuick' | 'tracesFolder' | 'isKilling' | 'memory' | 'only'>;
+export type Choices = Pick<Context, 'isQuick' | 'tracesFolder' | 'isKilling' | 'memory' | 'items' | 'only'>;
 
 const SERVERS_MAX = 256;
 

@@ -121,19 +121,19 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** Resolves when the topology has exactly the running nodes, all serve their slots, and no data moves. */
-  settles(client: Henge): Promise<void> {
+  settles(client: Henge, waitMs?: number): Promise<void> {
     const names = (): string[] => this.running.map(({ name }) => name);
-    return untilNoLack(() => lackOfService(client, names()));
+    return untilNoLack(() => lackOfService(client, names()), undefined, waitMs);
   }
 
   /**
    * Resolves when every member is in sync. Before that, a node that dies may take the only copy of something with it.
    * This reads the registry, since a node's first scrape of /metrics costs it a third of the processor time of a start.
    */
-  async isInSync(): Promise<void> {
+  async isInSync(waitMs?: number): Promise<void> {
     const registry = await openRegistry(this.location);
     const names = this.members.map(({ name }) => name);
-    await untilNoLack(() => lackOfSync(registry, names)).finally(() => registry.close());
+    await untilNoLack(() => lackOfSync(registry, names), undefined, waitMs).finally(() => registry.close());
   }
 
   /** Reads a record from the registry. */

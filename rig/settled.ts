@@ -11,13 +11,13 @@ const POLL_MS = 50;
 export type Lack = string | undefined;
 
 /** Polls until nothing is lacking. An error counts as a lack, since nodes may be starting or failing. */
-export async function untilNoLack(look: () => Promise<Lack>, pauseMs = POLL_MS): Promise<void> {
+export async function untilNoLack(look: () => Promise<Lack>, pauseMs = POLL_MS, waitMs = WAIT_MS_MAX): Promise<void> {
   let lack: Lack;
   const holds = async (): Promise<boolean> => {
     lack = await look().catch(String);
     return lack === undefined;
   };
-  if (!(await until(holds, pauseMs, WAIT_MS_MAX))) throw new Error(`after ${WAIT_MS_MAX} ms: ${lack}`);
+  if (!(await until(holds, pauseMs, waitMs))) throw new Error(`after ${waitMs} ms: ${lack}`);
 }
 
 /** Wants what lackOfMembers() does, and that each node serves all its slots at the current epoch. */

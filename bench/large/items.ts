@@ -1,10 +1,11 @@
 /**
  * Numbered items of uneven sizes, whose values follow from their numbers. Most are below 112 bytes, one in 16 has 2 to
- * 22 KB, and one in 32,768 is large enough to be stored in fragments.
+ * 22 KB, and one in 32,768 is large enough to be stored in fragments. A small item's value is only its number.
  */
 import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
-import type { Henge } from '../../src/index.js';
+import { Routes } from '../../src/client/routing/routes.js';
+import type { Henge, Topology } from '../../src/index.js';
 import {
   Encoding,
   helloExtras,
@@ -14,9 +15,12 @@ import {
   requestFrame,
   Status,
 } from '../../src/protocol/index.js';
+import { slotOf } from '../../src/ring/index.js';
 
 /** The memory that an item takes on average, with its key, header and index entry. */
 export const MEAN_ITEM_BYTES = 860;
+/** The memory to allow for a small item, so that none is evicted. */
+export const SMALL_ITEM_BYTES = 64;
 export const KEY_BYTES = 9;
 
 const VALUE_BYTES_MAX = 900_000;
@@ -39,7 +43,35 @@ export function valueBytesOf(number: number): number {
 }
 
 /** Sets the items from `first` to before `end` on a node that leads all slots. Frames are built without the client. */
-export async function setItems(address: string, first: number, end: number): Promise<void> {
+export function setItems(address: string, first: number, end: number): Promise<void> {
+  return send(address, { first, end, noise: noiseOf, isLed: () => true });
+}
+
+/** Sets so many small items, each on its leader. The topology must not change meanwhile. */
+export async function setSmallItems(topology: Topology, count: number): Promise<void> {
+  const routes = new Routes(topology);
+  const [key, nothing] = [Buffer.alloc(KEY_BYTES), Buffer.alloc(0)];
+  const leaders = new Uint8Array(count).map((_, number) => {
+    writeKey(number, key, 0);
+    return routes.leaderOf(slotOf(key));
+  });
+  const all = { first: 0, end: count, noise: () => nothing };
+  await Promise.all(
+    topology.members.map(({ address = '' }, index) =>
+      send(address, { ...all, isLed: (number) => leaders[number] === index }),
+    ),
+  );
+}
+
+interface Items {
+  readonly first: number;
+  readonly end: number;
+  noise(number: number): Buffer;
+  /** Whether the node leads the item's slot. Other items are skipped. */
+  isLed(number: number): boolean;
+}
+
+async function send(address: string, { first, end, noise, isLed }: Items): Promise<void> {
   const { hostname: host, port } = new URL(`tcp://${address}`);
   let next = first;
   const pump = async (): Promise<void> => {
@@ -60,10 +92,13 @@ export async function setItems(address: string, first: number, end: number): Pro
       }
       rest = bytes.subarray(at);
       if (open > 0) continue;
-      if (next === end && again.length === 0) return;
-      for (at = 0; at < BATCH_BYTES && (again.length > 0 || next < end); open++) {
-        at = writeFrame(again.pop() ?? next++, frames, at);
+      for (at = 0; at < BATCH_BYTES && (again.length > 0 || next < end); ) {
+        const number = again.pop() ?? next++;
+        if (!isLed(number)) continue;
+        at = writeFrame(number, noise(number), frames, at);
+        open++;
       }
+      if (open === 0) return;
       socket.write(frames.subarray(0, at));
     }
     throw new Error(`${address} closed the connection with ${open} requests open`);
@@ -106,10 +141,10 @@ function isValue(number: number, value: unknown): boolean {
 }
 
 /** The layout is in docs/internals/protocol.md, section 1. Returns the position behind the frame. */
-function writeFrame(number: number, frames: Buffer, at: number): number {
+function writeFrame(number: number, noise: Buffer, frames: Buffer, at: number): number {
   const keyAt = at + REQUEST_HEADER_BYTES + TTL_BYTES;
   const valueAt = keyAt + KEY_BYTES;
-  const end = valueAt + valueBytesOf(number);
+  const end = valueAt + NUMBER_BYTES + noise.length;
   for (let index = at; index < keyAt; index++) frames[index] = 0;
   frames.writeUInt32LE(end - at - 4, at);
   frames[at + 4] = Opcode.SET;
@@ -117,10 +152,14 @@ function writeFrame(number: number, frames: Buffer, at: number): number {
   frames[at + 12] = KEY_BYTES;
   frames[at + 14] = TTL_BYTES;
   frames[at + 15] = Encoding.BYTES;
-  for (let index = valueAt - 1, rest = number; index >= keyAt; index--, rest = (rest / 10) | 0) {
-    frames[index] = 0x30 + (rest % 10);
-  }
+  writeKey(number, frames, keyAt);
   frames.writeUInt32LE(number, valueAt);
-  frames.set(noiseOf(number), valueAt + NUMBER_BYTES);
+  frames.set(noise, valueAt + NUMBER_BYTES);
   return end;
+}
+
+function writeKey(number: number, target: Buffer, at: number): void {
+  for (let index = at + KEY_BYTES - 1, rest = number; index >= at; index--, rest = (rest / 10) | 0) {
+    target[index] = 0x30 + (rest % 10);
+  }
 }
