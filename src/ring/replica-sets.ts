@@ -106,9 +106,8 @@ export interface EpochReplicaSets {
 export function epochReplicaSets(source: ReplicaSetSource, slot?: number): EpochReplicaSets {
   const tables = tablesOf(source);
   const struck = struckRoles(source.members);
-  const ranks = ranksOf(source, struck);
   const { replicaSetOf, examples } =
-    slot === undefined ? distinctSets(tables, ranks) : { replicaSetOf: Uint16Array.of(0), examples: [slot] };
+    slot === undefined ? distinctSets(source, tables, struck) : { replicaSetOf: Uint16Array.of(0), examples: [slot] };
   const [table = new Uint16Array(), next] = tables.map((one) => picked(one, examples));
   const size = examples.length * REPLICAS_MAX;
   const made = { replicaSetOf, replicaSets: new Uint16Array(size), roles: new Uint8Array(size), table };
@@ -159,9 +158,14 @@ interface DistinctSets {
 /** By table and number of ranks. A table serves the epoch of a change, and the epochs before or after it. */
 const setsOfTables = new WeakMap<Uint16Array, DistinctSets[]>();
 
-/** Slots whose first `ranks` entries agree in all tables share a replica set. */
-function distinctSets(tables: readonly Uint16Array[], ranks: number): DistinctSets {
-  return tables
+/** Slots share a replica set if they have the same copies in all tables, and the same stand-ins. */
+function distinctSets(
+  { rf, nextRf = 0 }: ReplicaSetSource,
+  tables: readonly Uint16Array[],
+  struck: Uint8Array,
+): DistinctSets {
+  const ranks = Math.max(rf, nextRf);
+  const byCopies = tables
     .map((table) => {
       const known = setsOfTables.get(table) ?? [];
       setsOfTables.set(table, known);
@@ -169,6 +173,24 @@ function distinctSets(tables: readonly Uint16Array[], ranks: number): DistinctSe
       return known[ranks];
     })
     .reduce((replicaSets, { replicaSetOf }) => splitSets(replicaSets.replicaSetOf, replicaSetOf, 1));
+  const standIns = struck.some((role) => role !== 0) ? standInsOf(tables[0] as Uint16Array, rf, struck) : [];
+  return standIns.reduce((replicaSets, column) => splitSets(replicaSets.replicaSetOf, column, 1), byCopies);
+}
+
+/** Each slot's first stand-in, each slot's second one, and so on; 0 where it has none. HOT as writeReplicaSets(). */
+function standInsOf(table: Uint16Array, rf: number, struck: Uint8Array): Uint16Array[] {
+  const columns: Uint16Array[] = [];
+  for (let slot = 0, slots = table.length / TABLE_RANKS; slot < slots; slot++) {
+    const first = slot * TABLE_RANKS;
+    let needed = 0;
+    for (let at = first; at < first + rf; at++) if (struck[table[at] as number] !== 0) needed++;
+    for (let at = first + rf, found = 0; found < needed && at < first + TABLE_RANKS; at++) {
+      if (struck[table[at] as number] !== 0) continue;
+      if (found === columns.length) columns.push(new Uint16Array(slots));
+      (columns[found++] as Uint16Array)[slot] = table[at] as number;
+    }
+  }
+  return columns;
 }
 
 function setsOfTable(table: Uint16Array, ranks: number): DistinctSets {
