@@ -1,4 +1,5 @@
 /** Slot tables for topologies that tests write by hand, as the coordinator would make them. */
+import { absencesAfter } from '../../src/cluster/absences.js';
 import {
   type BaseMember,
   baseOf,
@@ -28,6 +29,28 @@ export function smallTopology(members: number): TopologyRecord {
   const record = founded.get(members) ?? foundingTopology(base, { slots: 16 });
   founded.set(members, record);
   return record;
+}
+
+/** The next epoch with its log of absences. `states` are in the order of the base. */
+export function nextTopology(
+  before: TopologyRecord,
+  states: readonly string[],
+  rf: number,
+  wasWhole = false,
+): TopologyRecord {
+  const { current } = before;
+  const stateOf = (name: string, at: number) => (current.gone.includes(name) ? 'gone' : states[at]);
+  const named = (state: string) =>
+    current.base.map(({ name }) => name).filter((name, at) => stateOf(name, at) === state);
+  const epoch = {
+    ...current,
+    epoch: current.epoch + 1,
+    away: named('away'),
+    returning: named('returning'),
+    gone: named('gone'),
+  };
+  const absences = absencesAfter(before, epoch, wasWhole);
+  return { ...topologyAfter(before, epoch, rf), ...(absences && { absences }) };
 }
 
 /** Adds the tables to a topology. `dead` are members that the lists still name and the topology does not. */

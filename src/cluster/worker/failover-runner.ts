@@ -13,13 +13,16 @@
  * covered, a node waits for present members as long as a lease lasts, if it was in sync or has yet to measure them. A
  * slow link that still carries data gets longer, and that of the former leader even if the slot is covered: its writes
  * at `one` are still on their way. Absent members get a second to return. That second runs on through later epochs,
- * while a node that is asked again gets its whole time again.
+ * while a node that is asked again gets its whole time again. No node is given up within a second of being asked,
+ * and this node's own delays do not count (wait-clock.ts).
+ *
+ * When it decides. A tick decides about all slots, and a batch of responses only about the slots that it concerns.
  *
  * No quorum is served for a while (MERGING) in a slot in doubt, until a majority was asked. The same holds in clusters
  * of four copies and more, where the merged items may be on too few nodes for a majority, until catch-up has brought
  * them there.
  */
-import { SlotFlag, SlotState } from '../../store/index.js';
+import { type SlotBits, SlotFlag, SlotState } from '../../store/index.js';
 import { FAILOVER_WAIT_MS_MIN, failoverWaitMs } from '../health/timeouts.js';
 import { mayBeAsked } from '../records.js';
 import type { WorkerEnv } from './env.js';
@@ -32,11 +35,10 @@ import type { LinkMeters } from './link-meters.js';
 import { epochFrame, type PullResponse } from './peer-frames.js';
 import type { Peers } from './peers.js';
 import type { Recovery } from './recovery.js';
-import { bothBits, countSlots, firstSlotOf, isNoSlot, withoutBits } from './slot-bits.js';
+import { bothBits, countSlots, eitherBits, firstSlotOf, isNoSlot, withoutBits } from './slot-bits.js';
 import type { Survey } from './survey.js';
+import { WaitClock } from './wait-clock.js';
 
-/** Longest time between two ticks that counts as waiting: a paused process cannot receive responses. */
-const WATCHED_MS_MAX = 300;
 /** The request or the items wait behind the data of a full link: 13 s for 16 MiB at 10 Mbit/s. */
 const SLOW_LINK_LEASES = 10;
 const MERGING_FROM_COPIES = 4;
@@ -52,9 +54,9 @@ export interface FailoverParts {
 export class FailoverRunner {
   /** Slots have become MERGING. Their quorums wait for catch-up, which should therefore not wait for a tick. */
   isCatchUpDue = false;
-  /** A clock that runs only while this process does. */
-  #watchedMs = 0;
-  #lookedAtMs = 0;
+  readonly #clock = new WaitClock(() => this.env.monoMs());
+  /** Slots with news since their last decision. */
+  #due: SlotBits | undefined;
 
   constructor(
     private readonly env: WorkerEnv,
@@ -62,19 +64,29 @@ export class FailoverRunner {
     private readonly parts: FailoverParts,
   ) {}
 
+  /** Whether resume() has something to decide. */
+  get isDue(): boolean {
+    return this.#due !== undefined;
+  }
+
   /**
    * Begins the failovers of a new epoch, and those under way again.
    * @param before the epoch right before it, if this process had that one
    */
   enter(survey: Survey, before: Layout | undefined): void {
+    this.#clock.tick();
+    this.#clock.excluding(() => this.#enter(survey, before));
+  }
+
+  #enter(survey: Survey, before: Layout | undefined): void {
     const { inquiries } = this.parts;
-    const askedMs = this.#look();
+    const [askedMs, enteredAtMs] = [this.#clock.nowMs, this.env.monoMs()];
     // Another node may have led in an epoch that this one has missed.
     const underWay = this.#underWay(survey).filter(({ epoch }) => epoch === before?.epoch);
     this.reset();
     for (const waiting of new Set(underWay.map((inquiry) => inquiry.waiting as Waiting))) {
       const together = underWay.filter((inquiry) => inquiry.waiting === waiting);
-      inquiries.begin(survey, inquiries.bitsOf(together), { ...waiting, askedMs });
+      inquiries.begin(survey, inquiries.bitsOf(together), { ...waiting, askedMs, enteredAtMs });
     }
     this.#begin(survey, before);
   }
@@ -87,12 +99,37 @@ export class FailoverRunner {
 
   /** Asks the nodes that are needed, and serves the slots that need nobody more. */
   tick(survey: Survey): void {
+    this.#due = undefined;
     if (isNoSlot(survey.sets.inState(SlotState.FAILING_OVER))) return;
+    this.#clock.tick();
+    this.#clock.excluding(() => {
+      this.#begin(survey, undefined);
+      this.#decide(survey);
+    });
+  }
+
+  /** As tick(), for the slots with news. */
+  resume(survey: Survey): void {
+    const due = this.#due;
+    this.#due = undefined;
+    this.#clock.excluding(() => this.#decide(survey, due));
+  }
+
+  /** A peer that has refused may be asked again. */
+  retry(number: number): void {
+    const { inquiries } = this.parts;
+    this.#markDue(inquiries.bitsOf(inquiries.all.filter(({ waiting, asked }) => waiting && asked?.has(number))));
+  }
+
+  #markDue(slots: SlotBits): void {
+    this.#due = this.#due === undefined ? slots : eitherBits(this.#due, slots);
+  }
+
+  #decide(survey: Survey, slots?: SlotBits): void {
     const { inquiries } = this.parts;
     const { layout } = survey;
     inquiries.adopt(layout);
-    this.#begin(survey, undefined);
-    const underWay = this.#underWay(survey);
+    const underWay = this.#underWay(survey, slots);
     const decisions = new Map<Inquiry, Decision>(
       underWay.map((inquiry) => [inquiry, decide(inquiries.verdictOf(inquiry), this.#situationOf(layout, inquiry))]),
     );
@@ -103,8 +140,11 @@ export class FailoverRunner {
   }
 
   /** Takes what a peer says beside its items, about the slots that are not served yet. */
-  fetched({ number, epoch, sinceMs }: Fetch, response: PullResponse, counted: readonly Inquiry[]): void {
+  fetched(fetch: Fetch, response: PullResponse, counted: readonly Inquiry[]): void {
+    const { number, epoch, sinceMs } = fetch;
     const { inquiries, holdings } = this.parts;
+    // Where the response does not count, the peer is asked again.
+    this.#markDue(fetch.slots);
     const slots = inquiries.bitsOf(counted.filter(({ waiting }) => waiting !== undefined));
     const handed = bothBits(slots, response.slotsLed);
     if (!isNoSlot(handed)) {
@@ -121,23 +161,17 @@ export class FailoverRunner {
     if (heldSinceMs > 0) holdings.add(number, { slots: inSync, sinceMs: heldSinceMs });
   }
 
-  #look(): number {
-    const nowMs = this.env.monoMs();
-    this.#watchedMs += Math.min(nowMs - this.#lookedAtMs, WATCHED_MS_MAX);
-    this.#lookedAtMs = nowMs;
-    return this.#watchedMs;
-  }
-
-  #underWay({ sets }: Survey): readonly Inquiry[] {
-    return this.parts.inquiries.among(sets.inState(SlotState.FAILING_OVER)).filter(({ waiting }) => waiting);
+  #underWay({ sets }: Survey, slots?: SlotBits): readonly Inquiry[] {
+    const failingOver = sets.inState(SlotState.FAILING_OVER);
+    return this.parts.inquiries.among(bothBits(failingOver, slots ?? failingOver)).filter(({ waiting }) => waiting);
   }
 
   #begin(survey: Survey, former: Layout | undefined): void {
     const { inquiries } = this.parts;
-    const nowMs = this.#look();
+    const { nowMs } = this.#clock;
     const slots = withoutBits(survey.sets.inState(SlotState.FAILING_OVER), inquiries.bitsOf(this.#underWay(survey)));
     if (isNoSlot(slots)) return;
-    inquiries.begin(survey, slots, { former, beganMs: nowMs, askedMs: nowMs });
+    inquiries.begin(survey, slots, { former, beganMs: nowMs, askedMs: nowMs, enteredAtMs: this.env.monoMs() });
     this.env.log('take-over', { epoch: survey.layout.epoch, slots: countSlots(slots) });
   }
 
@@ -145,7 +179,8 @@ export class FailoverRunner {
     const { copies, former } = inquiry;
     const { beganMs, askedMs } = inquiry.waiting as Waiting;
     const slot = slotOf(inquiry);
-    const memberOf = (number: number) => layout.view.members.find((member) => member.number === number);
+    const memberOf = (number: number) => layout.memberOf(number);
+    const { nowMs } = this.#clock;
     const isAskable = (number: number): boolean => {
       const member = memberOf(number);
       return member !== undefined && mayBeAsked(member);
@@ -155,8 +190,8 @@ export class FailoverRunner {
     const isLinked = (number: number): boolean =>
       number === leader ? this.peers.reachResting(number) : this.peers.linkTo(number) !== undefined;
     const canRespond = (number: number): boolean => isAskable(number) && (layout.isPresent(number) || isLinked(number));
-    const unheard = (...replicaSets: (readonly number[])[]) =>
-      [...new Set(replicaSets.flat())].filter((one) => !copies.has(one));
+    const unheard = (some: readonly number[], others: readonly number[] = []) =>
+      some.concat(others).filter((one, at, all) => !copies.has(one) && all.indexOf(one) === at);
     const [formerSet, present] = [former?.votersIn(slot) ?? [], layout.presentIn(slot)];
     // A new worker does not know the former epoch, in which any holder that is stopping may have led.
     const lastSets = former
@@ -171,11 +206,12 @@ export class FailoverRunner {
       isPartnerUnheard: neighbours.some((number) => layout.isPartner(slot, number) && isAskable(number)),
       isHolderAbsent: unheard(formerSet, layout.baseReplicaSet(slot)).some((one) => memberOf(one) && !canRespond(one)),
       isFencing: this.env.onPartition !== 'serve',
-      hasWaited: this.#watchedMs - beganMs >= FAILOVER_WAIT_MS_MIN,
+      hasWaited: nowMs - beganMs >= FAILOVER_WAIT_MS_MIN,
       canRespond,
       isOverdue: (number, isCovered) => {
+        if (nowMs - (inquiry.asked?.get(number) ?? nowMs) < FAILOVER_WAIT_MS_MIN) return false;
         const timeoutMs = isCovered && number !== formerSet[0] ? 0 : this.#timeoutMs(inquiry, number, isCovered);
-        return this.#watchedMs - askedMs >= Math.max(FAILOVER_WAIT_MS_MIN, timeoutMs);
+        return nowMs - askedMs >= timeoutMs;
       },
     };
   }
@@ -195,9 +231,15 @@ export class FailoverRunner {
       const decision = decisions.get(inquiry);
       return decision?.step === 'ask' ? decision.numbers : [];
     };
+    for (const inquiry of asking) {
+      for (const number of numbersOf(inquiry))
+        if (!inquiry.asked?.has(number)) inquiry.asked = new Map(inquiry.asked).set(number, this.#clock.nowMs);
+    }
+    const unasked = (inquiry: Inquiry): readonly number[] =>
+      numbersOf(inquiry).filter((number) => !fetches.hasAsked(number, epoch, inquiry.slots));
     for (const sinceMs of new Set(asking.map((inquiry) => inquiry.sinceMs))) {
       const equal = asking.filter((inquiry) => inquiry.sinceMs === sinceMs);
-      for (const [number, slots] of inquiries.bitsBy(equal, numbersOf)) fetches.ask(number, { epoch, sinceMs, slots });
+      for (const [number, slots] of inquiries.bitsBy(equal, unasked)) fetches.ask(number, { epoch, sinceMs, slots });
     }
   }
 
@@ -206,7 +248,7 @@ export class FailoverRunner {
     const { inquiries, recovery } = this.parts;
     const slots = inquiries.bitsOf(served);
     const isMerging = flags !== 0 || view.rf >= MERGING_FROM_COPIES;
-    const tookMs = Math.round(this.#watchedMs - ((served[0] as Inquiry).waiting as Waiting).askedMs);
+    const tookMs = Math.round(this.env.monoMs() - ((served[0] as Inquiry).waiting as Waiting).enteredAtMs);
     recovery.prepare(served);
     this.env.native.finishFailover(epoch, slots, flags | (isMerging ? SlotFlag.MERGING : 0));
     // Before any replica is declared in sync, so that the note is lost only with a new report (rule 42).

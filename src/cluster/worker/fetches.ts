@@ -12,7 +12,7 @@ import type { SlotBits } from '../../store/index.js';
 import type { WorkerEnv } from './env.js';
 import { type PullRequest, type PullResponse, pullFrame, readPullResponse } from './peer-frames.js';
 import type { Peers } from './peers.js';
-import { eitherBits, isNoSlot, noSlots, withoutBits } from './slot-bits.js';
+import { eitherBits, hasSlot, isNoSlot, noSlots, withoutBits } from './slot-bits.js';
 
 /** The first pause is short: a node that does not know the epoch yet learns of it in a moment, and requests wait. */
 const RETRY = { firstMs: 10, msMax: 100 };
@@ -28,13 +28,15 @@ export interface FetchListener {
   /** All items of the request have been applied here. */
   onFetched(fetch: Fetch, response: PullResponse): void;
   /** A peer's pause is over. */
-  onRetry(): void;
+  onRetry(number: number): void;
 }
 
 export class Fetches {
   /** The sequence number of the next request. */
   sequence = 0;
   readonly #underWay = new Set<Fetch>();
+  /** By peer: all slots of the requests that are under way in its latest epoch. */
+  readonly #asked = new Map<number, { readonly epoch: number; slots: SlotBits }>();
   readonly #pauses = new Map<number, { readonly failures: number; readonly untilMs: number }>();
 
   constructor(
@@ -52,6 +54,12 @@ export class Fetches {
     return [...this.#underWay].some((fetch) => fetch.number === number);
   }
 
+  /** Whether ask() would find all these slots under way. */
+  hasAsked(number: number, epoch: number, slots: readonly number[]): boolean {
+    const asked = this.#asked.get(number);
+    return asked?.epoch === epoch && slots.every((slot) => hasSlot(asked.slots, slot));
+  }
+
   /** Ends all pauses: they were for refusals of the last epoch's requests. */
   enter(): void {
     this.#pauses.clear();
@@ -60,13 +68,18 @@ export class Fetches {
   /** Asks for those of the slots that are not under way, unless the peer has a pause or no link. */
   ask(number: number, request: PullRequest): void {
     if (this.#isPaused(number) || this.peers.linkTo(number) === undefined) return;
-    const asked = [...this.#underWay].filter((fetch) => fetch.number === number && fetch.epoch === request.epoch);
-    const slots = asked.reduce((left, fetch) => withoutBits(left, fetch.slots), request.slots);
+    const known = this.#asked.get(number);
+    const asked =
+      known?.epoch === request.epoch ? known : { epoch: request.epoch, slots: noSlots(this.env.arena.slots) };
+    const slots = withoutBits(request.slots, asked.slots);
     if (isNoSlot(slots)) return;
+    asked.slots = eitherBits(asked.slots, slots);
+    this.#asked.set(number, asked);
     const fetch: Fetch = { ...request, slots, number, sequence: this.sequence++ };
     this.#underWay.add(fetch);
     this.peers.ask(number, pullFrame(fetch), (given) => {
       assert(this.#underWay.delete(fetch), "rule 18: a node's answer counts once");
+      asked.slots = withoutBits(asked.slots, slots);
       const response = readPullResponse(given, slots);
       if (response === undefined) return this.#pause(fetch);
       this.#pauses.delete(number);
@@ -85,6 +98,6 @@ export class Fetches {
     const pauseMs = backoffMs(failures, RETRY);
     this.#pauses.set(number, { failures: failures + 1, untilMs: this.env.monoMs() + pauseMs });
     // A timer may fire a little before the clock says so. The next try would then wait for a tick.
-    this.env.later(pauseMs + 1, () => this.listener.onRetry());
+    this.env.later(pauseMs + 1, () => this.listener.onRetry(number));
   }
 }

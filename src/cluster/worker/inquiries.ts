@@ -2,7 +2,8 @@
  * The evidence for failover.ts, about each slot that this node takes over or leads in doubt.
  *
  * Thousands of slots fail over at once, and most have the same replica sets and get the same responses. So slots with
- * equal evidence share one *inquiry*, which is judged once and split when they come to differ.
+ * equal evidence share one *inquiry*, which is judged once and split when they come to differ. In a large
+ * cluster few slots are equal, so a response touches only the inquiries of its own slots.
  *
  * Nothing here is in shared memory: a new maintenance worker begins again, and asks everybody.
  */
@@ -24,6 +25,8 @@ export interface Waiting {
   readonly beganMs: number;
   /** When its part in this epoch began. */
   readonly askedMs: number;
+  /** The same moment by the monotonic clock, for the log. */
+  readonly enteredAtMs: number;
 }
 
 export interface Inquiry {
@@ -38,6 +41,8 @@ export interface Inquiry {
   copies: ReadonlyMap<number, Copy>;
   /** Undefined: the slots are served. */
   waiting: Waiting | undefined;
+  /** When the failover first asked each node, by the clock of `waiting`. */
+  asked?: ReadonlyMap<number, number>;
   /** Calls have waited for writes of earlier epochs. */
   awaitedBefore?: number;
   /** A loss was logged. */
@@ -54,7 +59,8 @@ export interface Inquiry {
 export const slotOf = ({ slots }: Inquiry): number => slots[0] as number;
 
 export class Inquiries {
-  all: readonly Inquiry[] = [];
+  readonly #all = new Set<Inquiry>();
+  readonly #bySlot = new Map<number, Inquiry>();
   readonly #pastReplicaSets = new PastReplicaSets();
   #layout: Layout | undefined;
 
@@ -62,6 +68,10 @@ export class Inquiries {
     private readonly env: WorkerEnv,
     private readonly fetches: Fetches,
   ) {}
+
+  get all(): readonly Inquiry[] {
+    return [...this.#all];
+  }
 
   bitsOf(inquiries: readonly Inquiry[]): SlotBits {
     const bits = noSlots(this.env.arena.slots);
@@ -75,25 +85,30 @@ export class Inquiries {
     numbersOf: (one: Inquiry) => number | readonly number[],
   ): Map<number, SlotBits> {
     const groups = new Map<number, Inquiry[]>();
-    for (const inquiry of inquiries) for (const number of [numbersOf(inquiry)].flat()) addTo(groups, number, inquiry);
+    for (const inquiry of inquiries) {
+      const numbers = numbersOf(inquiry);
+      for (const number of typeof numbers === 'number' ? [numbers] : numbers) addTo(groups, number, inquiry);
+    }
     return new Map([...groups].map(([number, group]) => [number, this.bitsOf(group)]));
   }
 
   /** The inquiries of these slots. One that has other slots too is split. */
   among(slots: SlotBits): readonly Inquiry[] {
     if (isNoSlot(slots)) return [];
-    this.#split((slot) => hasSlot(slots, slot));
-    return this.all.filter((inquiry) => hasSlot(slots, slotOf(inquiry)));
+    const parts = this.#split(this.#touching(slotsOf(slots)), (slot) => hasSlot(slots, slot));
+    return parts.filter((inquiry) => hasSlot(slots, slotOf(inquiry)));
   }
 
   /** Ends the inquiries of all other slots. */
   keep(slots: SlotBits): void {
-    this.all = this.among(slots);
+    const kept = new Set(this.among(slots));
+    this.end(this.all.filter((inquiry) => !kept.has(inquiry)));
   }
 
   end(inquiries: readonly Inquiry[]): void {
-    const ended = new Set(inquiries);
-    this.all = this.all.filter((inquiry) => !ended.has(inquiry));
+    for (const inquiry of inquiries) {
+      if (this.#all.delete(inquiry)) for (const slot of inquiry.slots) this.#bySlot.delete(slot);
+    }
   }
 
   /** Begins anew with these slots, knowing only this node's copy. Without `failover` they are served already. */
@@ -123,14 +138,14 @@ export class Inquiries {
         }),
       ),
     );
-    this.all = [...this.all, ...begun];
+    for (const inquiry of begun) this.#add(inquiry);
   }
 
   /** A peer has sent its items. Returns the inquiries for which that counts. */
   record(fetch: Fetch, response: PullResponse): readonly Inquiry[] {
     const copies = readCopies(fetch, response);
-    this.#split((slot) => copies.get(slot));
-    const counted = this.all.filter((inquiry) => copies.has(slotOf(inquiry)) && fetch.sequence >= inquiry.firstFetch);
+    const parts = this.#split(this.#touching(copies.keys()), (slot) => copies.get(slot));
+    const counted = parts.filter((inquiry) => copies.has(slotOf(inquiry)) && fetch.sequence >= inquiry.firstFetch);
     for (const inquiry of counted) {
       const copy = copies.get(slotOf(inquiry)) as Copy;
       inquiry.copies = new Map(inquiry.copies).set(fetch.number, copy);
@@ -146,7 +161,7 @@ export class Inquiries {
   adopt(layout: Layout): void {
     if (layout === this.#layout) return;
     this.#layout = layout;
-    this.#split((slot) => this.#keyOf(layout, undefined, slot));
+    this.#split(this.all, (slot) => this.#keyOf(layout, undefined, slot));
     for (const inquiry of this.all) inquiry.judged = undefined;
   }
 
@@ -162,7 +177,7 @@ export class Inquiries {
       self: this.env.self.number,
       epoch,
       quorum: layout.quorum,
-      members: layout.view.members.map(({ number }) => number),
+      members: layout.memberNumbers,
       copies,
       replicaSets: { [Symbol.iterator]: () => this.#replicaSetsOf(inquiry, layout) },
       // Without the former epoch, this node may have restarted after it handed the slot over.
@@ -187,13 +202,33 @@ export class Inquiries {
     return `${installation.replicaSetOf[slot]} ${former?.installation.replicaSetOf[slot]} ${past}`;
   }
 
-  /** The first part keeps its inquiry, and the others get copies of it. */
-  #split(keyOf: (slot: number) => unknown): void {
-    this.all = this.all.flatMap((inquiry) => {
+  #add(inquiry: Inquiry): Inquiry {
+    this.#all.add(inquiry);
+    for (const slot of inquiry.slots) this.#bySlot.set(slot, inquiry);
+    return inquiry;
+  }
+
+  /** The inquiries that have any of these slots. */
+  #touching(slots: Iterable<number>): Inquiry[] {
+    const found = new Set<Inquiry>();
+    for (const slot of slots) {
+      const inquiry = this.#bySlot.get(slot);
+      if (inquiry !== undefined) found.add(inquiry);
+    }
+    return [...found];
+  }
+
+  /** Returns all parts. The first part keeps its inquiry, and the others get copies of it. */
+  #split(inquiries: readonly Inquiry[], keyOf: (slot: number) => unknown): Inquiry[] {
+    const parts = [...inquiries];
+    for (const inquiry of inquiries) {
+      const key = keyOf(slotOf(inquiry));
+      if (inquiry.slots.every((slot) => keyOf(slot) === key)) continue;
       const [first = [], ...others] = groupBy(inquiry.slots, keyOf).values();
       inquiry.slots = first;
-      return [inquiry, ...others.map((slots) => ({ ...inquiry, slots }))];
-    });
+      for (const slots of others) parts.push(this.#add({ ...inquiry, slots }));
+    }
+    return parts;
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import { epochReplicaSets, REPLICAS_MAX, ReplicaMark, ReplicaRole, roleOf, TABLE_RANKS } from '../../ring/index.js';
 import type { Installation, SlotBits } from '../../store/index.js';
-import type { TopologyView } from '../records.js';
+import type { TopologyMember, TopologyView } from '../records.js';
 import { changesIn, installationOf, leadersIn } from '../replica-sets.js';
 import { addSlotsByReplicaSet, eitherBits, noSlots } from './slot-bits.js';
 
@@ -33,8 +33,12 @@ export class Layout {
   #slotsByRole: ReadonlyMap<number, readonly SlotBits[]> | undefined;
   /** Results of slotsOf(), by node number and a bit for each role, because every tick asks. */
   readonly #slotsOf = new Map<number, SlotBits>();
+  readonly #members: ReadonlyMap<number, TopologyMember>;
+  readonly memberNumbers: readonly number[];
 
   constructor(readonly view: TopologyView) {
+    this.#members = new Map(view.members.map((member) => [member.number, member]));
+    this.memberNumbers = [...this.#members.keys()];
     const made = epochReplicaSets(view);
     this.slots = made.replicaSetOf.length;
     this.#table = made.table;
@@ -58,9 +62,13 @@ export class Layout {
     return Math.floor(this.view.rf / 2) + 1;
   }
 
+  memberOf(number: number): TopologyMember | undefined {
+    return this.#members.get(number);
+  }
+
   /** Whether the node is a member that is not away. */
   isPresent(number: number): boolean {
-    return this.view.members.some((member) => member.number === number && member.state !== 'away');
+    return (this.memberOf(number)?.state ?? 'away') !== 'away';
   }
 
   /** Slots in whose replica sets a node has one of these roles. Nobody changes the sets it returns. */

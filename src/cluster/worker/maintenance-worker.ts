@@ -87,7 +87,10 @@ export class MaintenanceWorker {
     this.digests = new Digests(env, peers, this.#holdings);
     this.#fetches = new Fetches(env, peers, {
       onFetched: (fetch, response) => this.#onFetched(fetch, response),
-      onRetry: () => this.#runFailovers(),
+      onRetry: (number) => {
+        this.#failovers.retry(number);
+        this.#resumeFailovers();
+      },
     });
     this.#inquiries = new Inquiries(env, this.#fetches);
     const [holdings, fetches, inquiries, { pace }] = [this.#holdings, this.#fetches, this.#inquiries, this];
@@ -123,7 +126,7 @@ export class MaintenanceWorker {
       this.#failovers.enter(this.#survey(), before?.epoch === layout.epoch - 1 ? before : undefined);
     else this.#failovers.reset();
     if (layout !== undefined) this.#drops.enter(layout, before);
-    this.#runFailovers();
+    if (this.#isAtWork()) this.#failovers.tick(this.#survey());
   }
 
   /** Returns whether something has changed, or is left to do. */
@@ -138,6 +141,7 @@ export class MaintenanceWorker {
 
   /** Peers have responded, or declared slots in sync. That may allow the next step, or a report. */
   onResponses(): void {
+    this.#resumeFailovers();
     const areSlotsNews = this.#noticeSlots();
     if (areSlotsNews && this.#sinceMs === undefined) this.env.wakeMaintenanceWorker();
     const isDue = areSlotsNews || this.#failovers.isCatchUpDue || this.#catchUp.isDue || this.#handOvers.isDue;
@@ -215,8 +219,8 @@ export class MaintenanceWorker {
     this.#drops.tick(survey);
   }
 
-  #runFailovers(): void {
-    if (this.#isAtWork()) this.#failovers.tick(this.#survey());
+  #resumeFailovers(): void {
+    if (this.#failovers.isDue && this.#isAtWork()) this.#failovers.resume(this.#survey());
   }
 
   #onFetched(fetch: Fetch, response: PullResponse): void {
@@ -229,7 +233,6 @@ export class MaintenanceWorker {
     this.#recovery.fetched();
     this.#merges.fetched(fetch);
     this.#failovers.fetched(fetch, response, counted);
-    this.#runFailovers();
   }
 
   #catchUpAll(): void {

@@ -2,8 +2,11 @@
  * The replica sets of earlier epochs, worked out from the topology's log of absences (../absences.ts). The rule is that
  * of ring/replica-sets.ts: absent members are struck out, and the next ones in the slot table stand in for them.
  * Receivers are left out, because the old replica set gets every write until a change ends.
+ *
+ * Only the *head* of a slot's row matters: as many members as it takes to find RF present ones in every epoch. The
+ * published table usually has it. Otherwise the ring is built here, which takes tens of milliseconds.
  */
-import { buildSlotTable, readTable, STAND_INS, TABLE_RANKS } from '../../ring/index.js';
+import { buildSlotTable, RF_MAX, readTable, STAND_INS, TABLE_RANKS } from '../../ring/index.js';
 import { type BaseMember, baseOf, type TopologyView } from '../records.js';
 
 /** A slot's replica set in one epoch. */
@@ -39,47 +42,93 @@ const EPOCHS_MAX = 1_024;
 export class PastReplicaSets {
   /** The newest first. */
   #epochs: readonly PastEpoch[] = [];
-  /** The most members that were absent in one of them. */
-  #absentMax = 0;
+  /** Epochs in which a member was present that the published table passes over behind its first RF_MAX ranks. */
+  #unpublished: readonly PastEpoch[] = [];
   #view: TopologyView | undefined;
-  #ranking: Ranking = { numbers: new Uint16Array(), ranks: 0 };
-  /** The last ranking of all members, which takes as long to build as a slot table. */
-  #built: { readonly members: string; readonly ranking: Ranking } | undefined;
+  #base: readonly BaseMember[] = [];
+  #published: Ranking = { numbers: new Uint16Array(), ranks: 0 };
+  /** By slot. */
+  readonly #heads = new Map<number, Uint16Array>();
+  /** Whether the beginning of a row is a whole head. Many slots share one, and the log may be long. */
+  readonly #isHead = new Map<string, boolean>();
+  /** The last ranking that was built here, and the members that it is valid for. */
+  #built: Ranking | undefined;
+  #members = '';
 
   /** The slot's replica sets from epoch `newest` back to the beginning of the log. */
   *of(view: TopologyView, slot: number, newest: number): Generator<PastReplicaSet> {
-    const ranked = this.#rankedFor(view, slot);
+    const ranked = this.#headOf(view, slot);
     for (const past of this.#epochs) if (past.epoch <= newest) yield replicaSetIn(past, ranked, view.rf);
   }
 
   /** Slots with the same key have the same replica sets in every epoch of the log. */
   keyOf(view: TopologyView, slot: number): string {
-    return this.#rankedFor(view, slot).join();
+    return this.#headOf(view, slot).join();
   }
 
-  #rankedFor(view: TopologyView, slot: number): Uint16Array {
+  #headOf(view: TopologyView, slot: number): Uint16Array {
     if (view !== this.#view) this.#adopt(view);
-    const { numbers, ranks } = this.#ranking;
-    return numbers.subarray(slot * ranks, slot * ranks + Math.min(ranks, view.rf + this.#absentMax));
+    const head = this.#heads.get(slot) ?? this.#publishedHead(view, slot) ?? this.#builtHead(view, slot);
+    this.#heads.set(slot, head);
+    return head;
+  }
+
+  /** Undefined if the published table may leave out a member that earlier tables had there. */
+  #publishedHead(view: TopologyView, slot: number): Uint16Array | undefined {
+    if ((view.absences?.gone?.length ?? 0) > 0) return undefined;
+    const head = this.#headIn(this.#published, view, slot);
+    if (head === undefined || head.length <= RF_MAX) return head;
+    return fillsAll(head.subarray(0, RF_MAX), this.#unpublished, view.rf) ? head : undefined;
+  }
+
+  /** Doubles the ranks until they suffice, at the latest with all members. */
+  #builtHead(view: TopologyView, slot: number): Uint16Array {
+    for (;;) {
+      const head = this.#built && this.#headIn(this.#built, view, slot);
+      if (head !== undefined) return head;
+      const ranks = Math.min(this.#base.length, this.#built ? 2 * this.#built.ranks : TABLE_RANKS);
+      this.#built = rank(this.#base, { ranks, slots: this.#published.numbers.length / TABLE_RANKS });
+    }
+  }
+
+  /** Undefined if the ranking has too few ranks. */
+  #headIn({ numbers, ranks }: Ranking, { rf }: TopologyView, slot: number): Uint16Array | undefined {
+    const first = slot * ranks;
+    let key = '';
+    for (let at = first; at < first + ranks; at++) {
+      key += String.fromCharCode(numbers[at] as number);
+      if (!this.#isHead.has(key))
+        this.#isHead.set(key, numbers[at] === 0 || fillsAll(numbers.subarray(first, at + 1), this.#epochs, rf));
+      if (this.#isHead.get(key)) return numbers.subarray(first, at + 1);
+    }
+    return ranks >= this.#base.length ? numbers.subarray(first, first + ranks) : undefined;
   }
 
   #adopt(view: TopologyView): void {
     this.#view = view;
     this.#epochs = epochsOf(view);
-    this.#absentMax = Math.max(0, ...this.#epochs.map(({ absent }) => absent.size));
-    const published = readTable(view.table);
-    const gone = view.absences?.gone ?? [];
-    if (gone.length === 0 && this.#absentMax <= STAND_INS) {
-      this.#ranking = { numbers: published, ranks: TABLE_RANKS };
-      return;
-    }
-    // The published table leaves out members that earlier tables had.
-    const base = [...baseOf(view), ...gone];
-    const members = JSON.stringify(base.map(({ name, number, zone, weight }) => [name, number, zone, weight]).sort());
-    if (this.#built?.members !== members)
-      this.#built = { members, ranking: rank(base, published.length / TABLE_RANKS) };
-    this.#ranking = this.#built.ranking;
+    this.#heads.clear();
+    this.#isHead.clear();
+    this.#published = { numbers: readTable(view.table), ranks: TABLE_RANKS };
+    const absentNow = [...(this.#epochs[0]?.absent.keys() ?? [])];
+    const passedOver = absentNow.length > STAND_INS ? absentNow : [];
+    this.#unpublished = this.#epochs.filter(({ absent }) => passedOver.some((number) => !absent.has(number)));
+    this.#base = [...baseOf(view), ...(view.absences?.gone ?? [])];
+    const members = JSON.stringify(
+      this.#base.map(({ name, number, zone, weight }) => [name, number, zone, weight]).sort(),
+    );
+    if (members !== this.#members) this.#built = undefined;
+    this.#members = members;
   }
+}
+
+/** Whether `rf` of these members were present in each of the epochs. */
+function fillsAll(numbers: Uint16Array, epochs: readonly PastEpoch[], rf: number): boolean {
+  return epochs.every(({ absent }) => {
+    let present = 0;
+    for (let at = 0; at < numbers.length; at++) if (!absent.has(numbers[at] as number)) present++;
+    return present >= rf;
+  });
 }
 
 function epochsOf({ epoch: newest, members, absences }: TopologyView): PastEpoch[] {
@@ -98,10 +147,10 @@ function epochsOf({ epoch: newest, members, absences }: TopologyView): PastEpoch
   return epochs;
 }
 
-function rank(base: readonly BaseMember[], slots: number): Ranking {
-  const table = buildSlotTable(base, base.length, { slots });
+function rank(base: readonly BaseMember[], { ranks, slots }: { ranks: number; slots: number }): Ranking {
+  const table = buildSlotTable(base, ranks, { slots });
   const numbers = table.members.map((name) => base.find((member) => member.name === name)?.number ?? 0);
-  return { numbers: table.rows.map((member) => numbers[member] ?? 0), ranks: base.length };
+  return { numbers: table.rows.map((member) => numbers[member] ?? 0), ranks };
 }
 
 function replicaSetIn({ epoch, absent, loneWriters }: PastEpoch, ranked: Uint16Array, rf: number): PastReplicaSet {

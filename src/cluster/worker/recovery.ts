@@ -135,7 +135,8 @@ export class Recovery {
     for (const inquiry of inquiries.all)
       if (!layout.view.members.some(({ number }) => number === inquiry.source)) inquiry.source = undefined;
     // A drop could overlook items that are arriving.
-    const { arriving } = this.parts.fetches;
+    const isAnyInDoubt = !isNoSlot(doubtful) || !isNoSlot(sets.hidden);
+    const arriving = isAnyInDoubt ? this.parts.fetches.arriving : doubtful;
     this.#settled = isNoSlot(bothBits(arriving, doubtful)) ? survey : undefined;
     // Whatever is shown now has not been sent to any replica.
     this.parts.holdings.doubt(sets.awaiting, 0);

@@ -1,32 +1,17 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { absencesAfter } from '../../../src/cluster/absences.js';
 import { type TopologyRecord, topologyView } from '../../../src/cluster/index.js';
-import { topologyAfter } from '../../../src/cluster/tables.js';
 import { Layout } from '../../../src/cluster/worker/layout.js';
 import { PastReplicaSets } from '../../../src/cluster/worker/past-replica-sets.js';
-import { smallTopology } from '../../support/tables.js';
-
-function nextTopology(before: TopologyRecord, states: readonly string[], rf: number, wasWhole = false): TopologyRecord {
-  const { current } = before;
-  const stateOf = (name: string, at: number) => (current.gone.includes(name) ? 'gone' : states[at]);
-  const named = (state: string) =>
-    current.base.map(({ name }) => name).filter((name, at) => stateOf(name, at) === state);
-  const epoch = {
-    ...current,
-    epoch: current.epoch + 1,
-    away: named('away'),
-    returning: named('returning'),
-    gone: named('gone'),
-  };
-  const absences = absencesAfter(before, epoch, wasWhole);
-  return { ...topologyAfter(before, epoch, rf), ...(absences && { absences }) };
-}
+import { nextTopology, smallTopology } from '../../support/tables.js';
 
 describe('the log of absences', () => {
   it('gives the replica sets that the epochs had', () => {
-    const state = fc.constantFrom('in', 'in', 'in', 'away', 'away', 'away', 'returning', 'returning', 'gone');
-    const epochs = fc.array(fc.array(state, { minLength: 13, maxLength: 13 }), { minLength: 1, maxLength: 5 });
+    const states = ['in', 'in', 'in', 'away', 'away', 'away', 'returning', 'returning'];
+    const epochsOf = (...some: string[]) =>
+      fc.array(fc.array(fc.constantFrom(...some), { minLength: 13, maxLength: 13 }), { minLength: 1, maxLength: 5 });
+    // The published table is of use only while no member is gone.
+    const epochs = fc.oneof(epochsOf(...states), epochsOf(...states, 'gone'));
     const property = fc.property(
       fc.integer({ min: 2, max: 14 }),
       fc.integer({ min: 1, max: 5 }),
@@ -43,7 +28,7 @@ describe('the log of absences', () => {
         }
       },
     );
-    fc.assert(property, { numRuns: 40 });
+    fc.assert(property, { numRuns: 80 });
   });
 
   it('begins anew when the cluster was whole, and is bounded otherwise', () => {
