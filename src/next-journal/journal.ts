@@ -8,13 +8,17 @@
  * journal has every invalidation. An invalidation that is not in the journal leaves a hole between the spans, whether
  * its process died, runs an older adapter, or the key was evicted. The journal vouches for nothing from before a hole.
  *
+ * A reader follows the appends in the tail (tail.ts). It reads the whole key at its start, in a new epoch, after the
+ * key was written anew, and before it believes in a hole.
+ *
  * Each region has its own journal. The relay adds the invalidations that come from other regions.
  */
 
 import { sleep } from '../client/base/real-time.js';
-import { type Keyspace, type Stamp, timeOfStamp } from '../client/index.js';
+import { type Entry, type Keyspace, type Stamp, timeOfStamp } from '../client/index.js';
 import { Ledger, now, type Row, rowOf, timeOfRow, type Verdict } from './ledger.js';
 import { ANY_TAG } from './tags.js';
+import { addPiece, type Piece, Tail } from './tail.js';
 
 /** Relays find an app's namespace by this name. */
 export const JOURNAL_KEY = '_H_/journal';
@@ -50,6 +54,13 @@ interface Sending {
   readonly keys?: Keyspace | undefined;
 }
 
+/** How an append is filed in the tail. */
+interface Filing {
+  readonly clockMs: number;
+  readonly from: number;
+  readonly step: Piece[3];
+}
+
 export class Journal {
   readonly #keys: Keyspace;
   /** The same keys, for work that belongs to no request, and so to no trace. */
@@ -57,6 +68,11 @@ export class Journal {
   /** All rows that this process has read. They outlast a cluster that loses its data. */
   readonly ledger: Ledger = new Ledger();
   #text = '';
+  readonly #tail = new Tail();
+  /** The last read of the whole key, and the epoch of the stamp that it was for. */
+  #whole: { readonly entry: Entry<unknown> | undefined; readonly epoch: string } | undefined;
+  /** The holes up to this time are in the key itself, and too old to be closed. */
+  #holesUntil = 0;
   #spans: Span[] = [];
   #reading: { readonly stamp: Stamp; readonly done: Promise<void> } | undefined;
   /** The time of the latest stamp that this process has seen. 0: none yet. */
@@ -138,12 +154,13 @@ export class Journal {
     const from = timeOfStamp(await this.#stamp(keys));
     const rowsAt = (at: number) => tags.map((tag) => rowOf(tag, at, staleMs));
     // The span of a concurrent invalidation may cover this one, so rows must be there before the clock moves.
-    await this.#append(keys, rowsAt(Math.max(from + STEP_MS, Math.floor(now()) - SKEW_MS)));
+    const early = rowsAt(Math.max(from + STEP_MS, Math.floor(now()) - SKEW_MS));
+    await this.#append(keys, early, { clockMs: from, from, step: 'begin' });
     await run();
     const to = timeOfStamp(await keys.stamp());
     const rows = rowsAt(to);
     for (const row of rows) this.ledger.add(row);
-    await this.#append(keys, [...rows, [from, to]]);
+    await this.#append(keys, [...rows, [from, to]], { clockMs: to, from, step: 'end' });
   }
 
   get #vouchesSince(): number {
@@ -187,8 +204,7 @@ export class Journal {
     try {
       for (let waits = 0; !isSettled && waits <= HOLE_WAITS_MAX; waits++) {
         if (waits > 0) await sleep(HOLE_WAIT_MS);
-        this.#take(await keys.get(JOURNAL_KEY, { uncounted: true }));
-        isSettled = completeSince(this.#spans, clockMs) < now() - HOLE_YOUNG_MS;
+        isSettled = await this.#read(keys, stamp, waits);
       }
     } finally {
       if (clockMs > this.#clockMs) [this.#clockMs, this.#clockSeenAt] = [clockMs, now()];
@@ -196,19 +212,49 @@ export class Journal {
     }
   }
 
-  #take(found: unknown): void {
-    const text = typeof found === 'string' ? found : '';
-    const hasGrown = text.startsWith(this.#text);
-    this.#mayLackRows ||= !hasGrown;
-    const spans = parseInto(this.ledger, hasGrown ? text.slice(this.#text.length) : text);
-    this.#spans = joined([...this.#spans, ...spans]);
-    this.#text = text;
+  /** False: there is a hole that may yet be closed. */
+  async #read(keys: Keyspace, stamp: Stamp, waits: number): Promise<boolean> {
+    const [clockMs, epoch] = [timeOfStamp(stamp), epochOf(stamp)];
+    const holeEnd = () => completeSince(this.#spans, clockMs);
+    const isHoleYoung = () => holeEnd() >= now() - HOLE_YOUNG_MS;
+    const lines = await this.#tail.read(keys, clockMs);
+    // A failover may lose an append, and another one of the same length may take its offset.
+    const sequel = epoch === this.#whole?.epoch ? this.#tail.sequelOf(this.#text, lines) : undefined;
+    if (sequel !== undefined) {
+      this.#extend(sequel.text);
+      if (holeEnd() <= this.#holesUntil) return true;
+      // A piece follows its append within a round trip, so a gap that outlasts one wait will stay.
+      const isPieceDue = sequel.hasGap ? waits === 0 : sequel.isUnderWay && waits < HOLE_WAITS_MAX;
+      if (isPieceDue && isHoleYoung()) return false;
+    }
+    const entry = await keys.getEntry(JOURNAL_KEY, { known: this.#whole?.entry, uncounted: true });
+    this.#take(entry?.value);
+    this.#whole = { entry, epoch };
+    this.#tail.supersede(lines);
+    if (isHoleYoung()) return false;
+    // Without the key, nothing shows that the hole is in it: the limit on a region's lag may be hiding it.
+    if (entry !== undefined) this.#holesUntil = holeEnd();
+    return true;
   }
 
-  async #append(keys: Keyspace, lines: readonly (Row | Span)[]): Promise<void> {
+  #take(found: unknown): void {
+    const text = typeof found === 'string' ? found : '';
+    if (!text.startsWith(this.#text)) [this.#text, this.#mayLackRows] = ['', true];
+    this.#extend(text.slice(this.#text.length));
+  }
+
+  #extend(text: string): void {
+    this.#spans = joined([...this.#spans, ...parseInto(this.ledger, text)]);
+    this.#text += text;
+  }
+
+  async #append(keys: Keyspace, lines: readonly (Row | Span)[], filing?: Filing): Promise<void> {
     const options = { ttl: TTL_MS, deadlineMs: APPEND_MS, local: true };
     try {
-      if ((await keys.append(JOURNAL_KEY, textOf(lines), options)) <= BYTES_MAX) return;
+      const text = textOf(lines);
+      const bytes = await keys.append(JOURNAL_KEY, text, options);
+      if (filing) await addPiece(keys, filing.clockMs, [bytes - text.length, text, filing.from, filing.step]);
+      if (bytes <= BYTES_MAX) return;
       const entry = await keys.getEntry<string>(JOURNAL_KEY, { uncounted: true });
       if (entry === undefined || !(await keys.delete(JOURNAL_KEY, { ifVersion: entry.version, local: true }))) return;
       this.#take(entry.value);
@@ -222,6 +268,9 @@ export class Journal {
     }
   }
 }
+
+/** A stamp begins with a version, and a version with its epoch (src/protocol/version.ts). */
+const epochOf = (stamp: Stamp): string => stamp.slice(0, 8);
 
 const textOf = (lines: readonly (Row | Span)[]): string => lines.map((line) => `${JSON.stringify(line)},\n`).join('');
 
