@@ -5,6 +5,7 @@ import type { LoadShares } from '../cluster/index.js';
 import { printableLine } from '../formats/printable.js';
 import { versionText } from '../formats/wording.js';
 import type { ClusterFinding } from '../status/assessment.js';
+import { liveBytesOf } from '../status/live-memory.js';
 import type { RegionsStatus } from '../status/regions.js';
 import { MEMORY_KINDS } from '../store/index.js';
 import {
@@ -193,7 +194,7 @@ function row(node: AssessedNode, index: number): string[] {
           copiesOf(node),
           count(node.items),
           bytes(node.bytes),
-          `${bytes(node.memoryUsed)} of ${bytes(node.memoryLimit)}`,
+          `${bytes(liveBytesOf(node))} of ${bytes(node.memoryLimit)}`,
           ...delayCells(node),
           percent(node.hits, node.hits + node.misses),
           duration(node.uptimeMs),

@@ -7,6 +7,7 @@ import { styleText } from 'node:util';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Henge } from '../client/index.js';
 import type { LoadShares } from '../cluster/index.js';
+import { liveBytesOf } from '../status/live-memory.js';
 import {
   type ClusterOptions,
   clusterCommand,
@@ -151,7 +152,7 @@ function draw({ report, load, rates, hitRatios }: Look): string[] {
     const colour = nodeColour(index);
     const name = styleText(colour, node.name);
     if (!node.isAnswering) return [name, conditionText(node)];
-    const filled = node.memoryLimit > 0 ? node.memoryUsed / node.memoryLimit : 0;
+    const filled = node.memoryLimit > 0 ? liveBytesOf(node) / node.memoryLimit : 0;
     const memoryBar = bar(filled, MEMORY_BAR_COLUMNS, colour);
     return [
       name,
@@ -162,7 +163,7 @@ function draw({ report, load, rates, hitRatios }: Look): string[] {
       hitRatios.get(node.name) ?? '–',
       count(node.items),
       memoryBar,
-      `${bytes(node.memoryUsed)} of ${bytes(node.memoryLimit)}`,
+      `${bytes(liveBytesOf(node))} of ${bytes(node.memoryLimit)}`,
       ...delayCells(node),
       count(node.evictions),
     ];

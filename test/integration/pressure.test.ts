@@ -1,7 +1,9 @@
 /** A node that gets far more data than it can hold. The processes are real, and the kernel measures their memory. */
+import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { expect, test } from 'vitest';
+import { henge } from '../../rig/command.js';
 import { scratch } from '../../rig/folders.js';
 import { Henge } from '../../src/index.js';
 import { TestDaemon } from '../support/daemon.js';
@@ -40,6 +42,17 @@ test('a node accepts ten times its memory in writes, returns only right values, 
   expect(await daemon.metric('henge_out_of_memory_total')).toBe(0);
   expect(await daemon.metric('henge_memory_used_bytes')).toBeLessThanOrEqual(MEMORY_BYTES);
   expect(sharedBytes(daemon)).toBeLessThanOrEqual(SHARED_BYTES_MAX);
+});
+
+test('status shows the memory of living items, and the metric that of overwritten ones too', async () => {
+  using folder = scratch();
+  await using daemon = await TestDaemon.start(folder.path, `--memory=${MEMORY_BYTES}`);
+  await using client = await Henge.connect({ seeds: daemon.address, deadlineMs: 10_000 });
+  for (let i = 0; i < 400; i++) await client.set(`page:${i % 20}`, randomBytes(100_000 + i));
+
+  const { stdout } = await henge(['status', `--seeds=${daemon.address}`, '--deadline=10s']);
+  expect(stdout).toMatch(/ [2-7]\.\d MiB of 64/);
+  expect(await daemon.metric('henge_memory_used_bytes')).toBeGreaterThan(MEMORY_BYTES / 2);
 });
 
 /** Shared memory of the daemon and its workers. Pages that several of them map count once. */

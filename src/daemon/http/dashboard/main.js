@@ -23,6 +23,7 @@ import {
   whatChanges,
 } from '../../../formats/wording.js';
 import { summaryOf } from '../../../status/history.js';
+import { liveBytesOf } from '../../../status/live-memory.js';
 import { ask } from './ask.js';
 import { drawCurves } from './curves.js';
 import { explainKey } from './explain.js';
@@ -117,7 +118,7 @@ function drawCards(latest, before, minuteAgo) {
   $('refused').textContent = count(growth(minuteAgo, latest, refused));
   $('ratio').textContent = percent(hits, hits + misses);
   $('memory').textContent = percent(
-    total((stats) => stats.memoryUsed),
+    total(liveBytesOf),
     total((stats) => stats.memoryLimit),
   );
 }
@@ -160,7 +161,7 @@ function rowOf({ name, address, zone, condition, hasProblem, stats }, ops, share
     cell(condition, hasProblem ? 'wrapping trouble' : 'wrapping'),
   ];
   if (stats) {
-    const { memoryUsed: value, memoryLimit: max } = stats;
+    const [value, max] = [liveBytesOf(stats), stats.memoryLimit];
     cells.push(
       cell(count(stats.slots), 'number wide'),
       cell(count(stats.items), 'number'),
