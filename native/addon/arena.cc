@@ -205,6 +205,7 @@ bool readOptions(const Fields& fields, napi_env env, MemoryOptions* options) {
          fields.optional("usedAtMsMin").integer(0, SAFE_INTEGER_MAX, &options->usedAtMsMin) &&
          fields.optional("copies").integer(1, RF_MAX, &options->copies) &&
          fields.optional("copiesMin").integer(1, RF_MAX, &options->copiesMin) &&
+         fields.optional("startBytes").integer(1, SAFE_INTEGER_MAX, &options->startBytes) &&
          fields.optional("mayWiden").boolean(&options->mayWiden) &&
          fields.optional("isClockManual").boolean(&options->manualClock) &&
          readGeometry(fields, env, &options->geometry);

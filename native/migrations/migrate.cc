@@ -153,6 +153,7 @@ bool syncPath(const std::string& path) {
 bool replace(Source& source, const std::string& path, MemoryOptions options, bool isOptional, Migration* migration,
              Failure* failure) {
   options.file = path + ".migrating";
+  options.startBytes = options.bytes;
   unlink(options.file.c_str());  // left by an interrupted migration
   if (writeCopy(source, options, migration, failure) && !(isOptional && migration->dropped > 0)) {
     if (syncPath(options.file) && rename(options.file.c_str(), path.c_str()) == 0) {

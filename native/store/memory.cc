@@ -45,11 +45,11 @@ std::string reason() { return std::string(strerror(errno)); }
 // The size of a file that open() gave, -1 for an error. Glibc has the name fstat since 2.33 only.
 off_t sizeOf(int fd) { return fd < 0 ? -1 : lseek(fd, 0, SEEK_END); }
 
-// Gives a file this length, all zeros. `isSecured`: the disk must have the room now, since a full disk that is found
-// later would be a SIGBUS in the middle of a store. Returns an error number, or 0.
-int resize(int fd, off_t length, bool isSecured) {
+// Gives a file this length, all zeros. The disk must have room for `secured` bytes now, since a full disk that is
+// found later would be a SIGBUS in the middle of a store. Returns an error number, or 0.
+int resize(int fd, off_t length, off_t secured) {
   if (ftruncate(fd, 0) != 0 || ftruncate(fd, length) != 0) return errno;
-  const int error = isSecured ? posix_fallocate(fd, 0, length) : 0;
+  const int error = secured > 0 ? posix_fallocate(fd, 0, secured) : 0;
   // The file stays, so the room that it has taken on the disk is given back.
   if (error != 0 && ftruncate(fd, 0) != 0) return errno;
   return error;
@@ -198,13 +198,15 @@ bool Memory::lockFile(int operation, Failure* failure) {
 bool Memory::make(const MemoryOptions& options, const Constants& constants, Failure* failure) {
   if (view_.base != nullptr) munmap(view_.base, view_.bytes);
   view_ = View();
-  const int error = resize(fd_, static_cast<off_t>(constants.bytes), !options.file.empty());
+  const uint64_t startBytes = std::min(options.startBytes, constants.bytes);
+  const auto secured = static_cast<off_t>(options.file.empty() ? 0 : startBytes);
+  const int error = resize(fd_, static_cast<off_t>(constants.bytes), secured);
   if (error != 0) {
     const std::string wanted = std::to_string(constants.bytes);
     return fail(failure, "NO_MEMORY", "There is no room for an arena of " + wanted + " bytes: " + strerror(error));
   }
   if (!map(constants.bytes, failure)) return false;
-  if (options.isReserved && options.file.empty() && !reserve(failure)) return false;
+  if (options.isReserved && options.file.empty() && !reserve(startBytes, failure)) return false;
   format(constants);
   return true;
 }
@@ -219,8 +221,8 @@ bool Memory::map(uint64_t bytes, Failure* failure) {
 }
 
 // Memory that is missing shows at the start, and not as a killed node when the cache has filled up.
-bool Memory::reserve(Failure* failure) {
-  if (madvise(view_.base, view_.bytes, MADV_POPULATE_WRITE) == 0) return true;
+bool Memory::reserve(uint64_t bytes, Failure* failure) {
+  if (madvise(view_.base, bytes, MADV_POPULATE_WRITE) == 0) return true;
   // Linux before 5.14 does not know how; there the pages come as they are written.
   if (errno == EINVAL) return true;
   return fail(failure, "NO_MEMORY",

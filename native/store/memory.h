@@ -22,12 +22,13 @@ struct MemoryOptions {
   std::string file;      // empty: anonymous memory
   Geometry geometry;     // fields left 0 are chosen from bytes
   bool manualClock = false;
-  bool isReserved = false;  // all of it is taken from the system now, not page by page as it is written
+  bool isReserved = false;  // `startBytes` are taken from the system now, not page by page as it is written
   uint64_t seed = 0;     // 0: random
   uint64_t hashSeed = 0; // the same on all nodes of a cluster
   uint32_t epochMax = UINT32_MAX;  // the cluster's newest: a file that was in a later one is made anew
   uint64_t usedAtMsMin = 0;  // the node's memory was in use then: a file last used before is an old copy, and made anew
   uint32_t valueBytesUsual = UINT32_MAX;  // a lower limit for clients (ValueLimits)
+  uint64_t startBytes = UINT64_MAX;  // only so much is reserved or allocated now; the caller sees to the rest
 };
 
 enum class Origin { NEW, WARM, SCRUBBED };
@@ -135,7 +136,7 @@ class Memory {
   bool adopt(const MemoryOptions& options, Failure* failure);
   bool make(const MemoryOptions& options, const Constants& constants, Failure* failure);
   bool map(uint64_t bytes, Failure* failure);
-  bool reserve(Failure* failure);
+  bool reserve(uint64_t bytes, Failure* failure);
   void format(const Constants& constants);
   void startClock();
   void release(uint32_t workerIndex, Locker& locker);

@@ -47,6 +47,8 @@ export interface ArenaOptions {
   readonly mayWiden?: boolean;
   /** False: createLater() refuses a file that must be migrated with `NEEDS_COPY`. */
   readonly mayCopy?: boolean;
+  /** Only so much of a new arena is allocated at once; all when missing. */
+  readonly startBytes?: number;
   /** Path of an arena that outlives the daemon; anonymous memory (memfd) when missing. */
   readonly file?: string;
   /** Tests and the simulator: small worlds and a clock of their own. */

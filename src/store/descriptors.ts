@@ -19,4 +19,6 @@ export interface NativeDescriptors {
   descriptors(most: number): { readonly limit: number; readonly free: number };
   /** Frees the blocks of zeros in a part of a file, and locks it. False: it is in use, or cannot have holes. */
   punchHoles(descriptor: number, from: number, end: number): boolean;
+  /** Allocates a part of a file in memory, on another thread. Resolves to the system's refusal, or to ''. */
+  allocateLater(descriptor: number, from: number, bytes: number): Promise<string>;
 }

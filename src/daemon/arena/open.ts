@@ -4,6 +4,7 @@ import { loadAddon, type NativeArena } from '../../store/index.js';
 import { type Config, ConfigError } from '../config/config.js';
 import { arenaValueBytesMaxOf } from '../config/value-limit.js';
 import type { Logger } from '../log/log.js';
+import { startBytesOf } from './allocation.js';
 import { withinMemoryLimit } from './memory-limit.js';
 import { clearUnusableArena } from './unusable.js';
 
@@ -41,7 +42,8 @@ export async function openMemory(config: Config, membership: ArenaOwner, log: Lo
     ...(config.arena !== undefined && { file: config.arena }),
   };
   if (config.arena !== undefined) await clearUnusableArena({ ...options, file: config.arena, incarnation }, log);
-  const create = (copying: object) => loadAddon().createLater({ ...options, ...copying });
+  const startBytes = startBytesOf(config);
+  const create = (copying: object) => loadAddon().createLater({ ...options, ...copying, startBytes });
   const arena = await withinMemoryLimit(config, log, create).catch(refuseFile);
   if (arena.migration !== undefined) {
     const { items, dropped } = arena.migration;

@@ -42,6 +42,7 @@ import { changeWarnings, type MemberChange } from '../../status/shrinking.js';
 import { StallWatch } from '../../status/stall.js';
 import { Beat, monotonicMs } from '../../system/clock.js';
 import { until } from '../../system/until.js';
+import { allocateRest } from '../arena/allocation.js';
 import { pidRecordOf } from '../arena/pid-file.js';
 import { ownCredentials } from '../auth/authenticator.js';
 import { Certificates } from '../auth/certificates.js';
@@ -139,7 +140,7 @@ export class Daemon implements NodeState {
     };
   });
   #onEnd: () => void = () => {};
-  /** Resolves when the cluster no longer lists this process as the node: the daemon must end and start again. */
+  /** Resolves when the cluster no longer lists this process, or memory is missing: the daemon must start again. */
   readonly misplaced = new Promise<void>((resolve) => {
     this.#onEnd = resolve;
   });
@@ -266,7 +267,20 @@ export class Daemon implements NodeState {
       await daemon.#supervisor.drain();
       throw error;
     }
+    void daemon.#allocateRest();
     return daemon;
+  }
+
+  /** Ends the node if its memory is missing. Otherwise the kernel would kill it, or another process, without a word. */
+  async #allocateRest(): Promise<void> {
+    const { arena, log } = this.parts;
+    const isStopping = (): boolean => this.#isStopping || this.#draining !== undefined;
+    const shortage = await allocateRest(arena.path, isStopping).catch((error: unknown) => {
+      log.debug({ event: 'allocation-skipped', err: error }, 'the rest of the memory is allocated as it is written');
+    });
+    if (!shortage || isStopping()) return;
+    log.error({ event: 'memory-missing' }, `${shortage}; this node ends, and needs more room or a lower --memory`);
+    this.#onEnd();
   }
 
   client(): Promise<Henge> | undefined {
