@@ -114,6 +114,7 @@ OperationResult Writes::write(const Operation& operation, uint32_t bytesGuess, b
   const uint32_t number = view_.segmentOf(operation.slot);
   Segment* segment = &view_.segments[number];
   const KeyPlace place{operation.hash, operation.slot};
+  if (asksProtection(operation)) store_.reclaimer().makeRoom(operation.key.size() + operation.value.size());
   for (uint32_t tries = 0; tries < ROOM_TRIES_MAX; tries++) {
     if (!writer_.makeRoom(bytesGuess)) break;
     OperationResult result;

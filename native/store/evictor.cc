@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "estimates.h"
+#include "expiry_tree.h"
 #include "usage/side_memory.h"
 
 namespace henge {
@@ -469,6 +470,7 @@ bool Evictor::relocate(Index* index, const Entry& entry, const KeyPlace& place, 
   const uint32_t copied = piece == 0 ? log.copy(from, heat) : 0;
   if (copied != 0) {
     index->move(entry, copied);
+    ExpiryTree::noteRecord(view_, Record(view_, copied));
   } else {
     Draft draft = from.draft();
     draft.heat = heat;

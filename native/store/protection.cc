@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "expiry_tree.h"
 #include "reserved.h"
 #include "retention.h"
 
@@ -53,8 +54,14 @@ bool Protection::admits(uint64_t bytes, OwnKeys reserve, uint64_t shareBytesMax)
   return (fitsReserve || total <= shareBytesMax + bytesInReserves()) && retention.prepare(workerIndex_);
 }
 
+uint64_t Protection::roomBytes() const {
+  const uint64_t limit = shareBytes() + bytesInReserves();
+  return limit - std::min(limit, Retention(view_).protectedBytes());
+}
+
 // A record holds its key up to payloadBytesMax(), which is also the part that admission looks at.
 void Protection::count(const Record& record, int64_t bytes) const {
+  if (bytes > 0) ExpiryTree::noteRecord(view_, record);
   const OwnKeys reserve = reserveOf(record.draft().first.substr(0, record.keyBytes()));
   if (reserve == OwnKeys::NONE) return;
   const auto sumOf = [bytes](uint64_t before) {

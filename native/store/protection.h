@@ -21,6 +21,9 @@ class Protection {
   bool admitsWrite(uint64_t bytes, std::string_view key = {}) const;
   // The same for an item whose client was granted protection before: a copy from another node, or a lock's renewal.
   bool admitsGranted(uint64_t bytes, std::string_view key) const;
+  // The bytes that the share still has room for.
+  uint64_t roomBytes() const;
+  uint64_t shareBytes() const;
 
   // A protected record of this size has entered the index, or has left it (negative).
   void count(const Record& record, int64_t bytes) const;
@@ -29,7 +32,6 @@ class Protection {
 
  private:
   bool admits(uint64_t bytes, OwnKeys reserve, uint64_t shareBytesMax) const;
-  uint64_t shareBytes() const;
   uint64_t copiesBytes() const;
   uint64_t reserveBytes() const;
 

@@ -1,5 +1,6 @@
 #include "scrub.h"
 
+#include "expiry_tree.h"
 #include "index.h"
 #include "peers.h"
 
@@ -15,6 +16,7 @@ void overwriteInPlace(const View& view, uint32_t target, uint32_t staged) {
   to.setVersion(version);
   to.head()->heat = from.head()->heat;
   publish(&to.head()->word, from.word());
+  ExpiryTree::noteRecord(view, to);
 }
 
 void scrub(View& view, uint32_t segment, uint32_t workerIndex) {

@@ -10,6 +10,10 @@ namespace {
 
 constexpr uint32_t HOMES_PER_SWEEP = 256;
 constexpr uint32_t SWEEPS_MAX = 8;
+// Workers begin their sweeps so many segments apart, which spreads any number of them over the 1,024.
+constexpr uint32_t SWEEP_DISTANCE = 7 * 64;
+// A step that frees so much is worth another one, however many small items it has passed.
+constexpr uint64_t SWEPT_BYTES_ENOUGH = 32 * 1024;
 
 // The time of a step of sweepCleared(), and the time that each part of it is taken to need. Counting instead of
 // measuring makes the simulator's runs repeatable.
@@ -31,11 +35,13 @@ Store::Store(Memory& memory, uint32_t workerIndex)
       view_(memory.view()),
       workerIndex_(workerIndex),
       locker_(view_, workerIndex),
-      writer_(view_, locker_, nowMs_),
+      writer_(view_, locker_, reclaimer_, nowMs_),
       events_(view_, workerIndex),
       clears_(view_, locker_),
-      random_(view_.seed.second ^ workerIndex) {
+      random_(view_.seed.second ^ workerIndex),
+      sweepSegment_((workerIndex - 1) * SWEEP_DISTANCE % view_.geometry.segments) {
   side().header().workers.fetch_or(1u << workerIndex);
+  reclaimer_.skipSurvey();
   beginTimeSlice();
 }
 
@@ -279,6 +285,7 @@ void Store::tick() {
   beginTimeSlice();
   Memory::slewClock(view_);
   sweep();
+  reclaimer_.tick();
   for (uint32_t i = 0; i < CLEAR_STEPS_PER_TICK && clears_.hasUnswept(); i++) sweepCleared();
   writer_.tick();
   shrinker_.tick();
@@ -291,11 +298,13 @@ void Store::sweep() {
   for (uint32_t i = 0; i < SWEEPS_MAX; i++) {
     uint32_t seen = 0;
     uint32_t expired = 0;
+    uint64_t bytes = 0;
     sweepCursor_ = visitHomes(sweepSegment_, sweepCursor_, HOMES_PER_SWEEP, ALL_SLOTS,
                             [&](Index& index, const Entry& entry, const KeyPlace& place) {
                               seen++;
                               if (!Record(view_, entry.offset()).isExpired(nowMs_)) return true;
                               if (Coverage(view_).unsureBefore(place.slot) != 0) return true;
+                              bytes += index.bytesOf(Record(view_, entry.offset()));
                               expire(&index, entry, place);
                               expired++;
                               return true;
@@ -304,7 +313,7 @@ void Store::sweep() {
       sweepCursor_ = 0;
       sweepSegment_ = (sweepSegment_ + 1) % view_.geometry.segments;
     }
-    if (expired * 8 < seen || seen == 0) return;
+    if ((expired * 8 < seen && bytes < SWEPT_BYTES_ENOUGH) || seen == 0) return;
   }
 }
 

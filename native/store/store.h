@@ -13,6 +13,7 @@
 #include "events.h"
 #include "index_shrinker.h"
 #include "memory.h"
+#include "reclaimer.h"
 #include "shown_versions.h"
 #include "usage/side_memory.h"
 #include "writer.h"
@@ -37,6 +38,7 @@ class Store {
   uint32_t workerIndex() const { return workerIndex_; }
   Locker& locker() { return locker_; }
   Writer& writer() { return writer_; }
+  Reclaimer& reclaimer() { return reclaimer_; }
   Events& events() { return events_; }
   ClearMarks& clears() { return clears_; }
   Counters& counters() { return view_.counters[workerIndex_]; }
@@ -103,9 +105,9 @@ class Store {
   }
   void noteDelete(uint64_t hash, uint64_t atMs);
   void readItem(const Record& record, const KeyPlace& place, Item* item);
+  void expire(Index* index, const Entry& entry, const KeyPlace& place);
 
  private:
-  void expire(Index* index, const Entry& entry, const KeyPlace& place);
   bool removeIfCleared(Index* index, const Entry& entry, uint16_t slot);
   Version stamp(Segment* segment, uint16_t slot, uint64_t hash, const Version& before);
   Heat heatOfNew(uint32_t segment, uint64_t hash);
@@ -117,6 +119,7 @@ class Store {
   const uint32_t workerIndex_;
   uint64_t nowMs_ = 0;
   Locker locker_;
+  Reclaimer reclaimer_{*this, view_};
   Writer writer_;
   IndexShrinker shrinker_{view_, locker_, writer_};
   Events events_;
@@ -124,7 +127,7 @@ class Store {
   uint64_t random_;
   Reuse reuse_ = side().reuse(workerIndex_);
   std::vector<Use> uses_;
-  uint32_t sweepSegment_ = 0;
+  uint32_t sweepSegment_;
   uint64_t sweepCursor_ = 0;
   bool isAbandoned_ = false;
   std::string whole_;  // key and value of a large item, joined for a walk

@@ -52,10 +52,11 @@ void fillTombstone(Draft* draft, const KeyPlace& place, uint64_t expiresAt) {
   draft->expiresAt = expiresAt;
 }
 
-Writer::Writer(View& view, Locker& locker, const uint64_t& nowMs)
+Writer::Writer(View& view, Locker& locker, Reclaimer& reclaimer, const uint64_t& nowMs)
     : view_(view),
       workerIndex_(locker.workerIndex()),
       nowMs_(nowMs),
+      reclaimer_(reclaimer),
       new_(view, workerIndex_, LOG_NEW),
       kept_(view, workerIndex_, LOG_KEPT),
       evictor_(view, locker, new_, kept_,
@@ -115,6 +116,7 @@ void Writer::link(Index* index, const Entry& entry, const KeyPlace& place, uint3
                   bool sharesFragments) {
   const Record record(view_, offset);
   view_.side->header().valueSizes.noteStored(draft.valueBytes);
+  if (draft.isProtected) bytesProtected_ += record.size() + draft.fragmentBytes();
   countWritten(record, record.size() + draft.fragmentBytes());
   if (entry.exists()) {
     index->replace(entry, offset, !sharesFragments);
@@ -163,6 +165,8 @@ bool Writer::overwrite(const Entry& entry, uint32_t staged, bool sharesFragments
 }
 
 bool Writer::makeRoom(uint32_t bytes, bool mayEvict) {
+  // Every kind of write comes by here without a lock, also a copy from another node.
+  if (bytesProtected_ != 0) reclaimer_.makeRoom(std::exchange(bytesProtected_, 0));
   for (uint32_t tries = 0; !new_.hasRoom(bytes); tries++) {
     if (new_.rotate(RESERVE)) continue;
     if (!mayEvict && !evictor_.canCompact()) return false;

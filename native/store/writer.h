@@ -6,6 +6,7 @@
 
 #include "evictor.h"
 #include "recent_writes.h"
+#include "reclaimer.h"
 
 namespace henge {
 
@@ -21,7 +22,7 @@ void fillTombstone(Draft* draft, const KeyPlace& place, uint64_t expiresAt);
 class Writer {
  public:
   // `nowMs` is the worker's reading of the clock, and must outlive the writer.
-  Writer(View& view, Locker& locker, const uint64_t& nowMs);
+  Writer(View& view, Locker& locker, Reclaimer& reclaimer, const uint64_t& nowMs);
   // Gives up the open regions.
   void close();
 
@@ -64,10 +65,12 @@ class Writer {
   RecentWrites recent_{view_};
   const uint32_t workerIndex_;
   const uint64_t& nowMs_;
+  Reclaimer& reclaimer_;
   Log new_;
   Log kept_;
   Evictor evictor_;
   uint64_t bytesAdded_ = 0;
+  uint64_t bytesProtected_ = 0;  // since the last makeRoom()
 };
 
 }  // namespace henge

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "../expiry_tree.h"
 #include "../forgotten_keys.h"
 #include "../recent_writes.h"
 #include "repeat_notes.h"
@@ -39,7 +40,8 @@ SideMemory::SideMemory(const Constants& constants)
                              followedSets_ * sizeof(FollowedSet))),
       samplesAt_(blocksAt_ + toWholePages(Occupancy::BLOCKS_MAX * sizeof(SampleBlock))),
       writesAt_(samplesAt_ + toWholePages(constants.regionCount * sizeof(RegionSample))),
-      forgottenAt_(writesAt_ + toWholePages(RecentWrites::bytesFor(constants))),
+      expiriesAt_(writesAt_ + toWholePages(RecentWrites::bytesFor(constants))),
+      forgottenAt_(expiriesAt_ + toWholePages(ExpiryTree::bytesFor(constants))),
       bytes_(forgottenAt_ + toWholePages(ForgottenKeys::bytesFor(constants))) {}
 
 SideMemory::~SideMemory() {

@@ -2,7 +2,7 @@
 // requests were slow (docs/operating/usage.md).
 //
 //   | header | a Notebook for each worker index | recent removals | sampled removals | followed keys |
-//   | sums of samples | samples of regions | recent writes | forgotten keys |
+//   | sums of samples | samples of regions | recent writes | expiries | forgotten keys |
 //
 // It is shared like the arena, but no part of it: it begins empty with every start, so it has no format to keep, and it
 // takes no room from items. Nothing in it is locked. A race or a death may spoil a figure, and readers check every
@@ -61,6 +61,7 @@ struct alignas(4096) SideHeader {
   RequestFilters requests;
   alignas(64) std::atomic<uint32_t> expiredTombstones;  // for the census of a move
   alignas(64) std::atomic<uint32_t> nextSampleBlock;
+  alignas(64) std::atomic<uint32_t> surveyedParts;  // ../reclaimer.h
   alignas(64) LostFeeds lostFeeds;
   alignas(64) QuotaTable quotas;
   alignas(64) ScriptTexts scripts;
@@ -97,6 +98,8 @@ class SideMemory {
   RegionSample* regionSamples() const { return reinterpret_cast<RegionSample*>(base_ + samplesAt_); }
   // The bytes of ../recent_writes.h.
   char* recentWrites() const { return base_ + writesAt_; }
+  // The nodes of ../expiry_tree.h.
+  std::atomic<uint64_t>* expiries() const { return reinterpret_cast<std::atomic<uint64_t>*>(base_ + expiriesAt_); }
   // The bytes of ../forgotten_keys.h.
   char* forgottenKeys() const { return base_ + forgottenAt_; }
   void zeroForgottenKeys() const;
@@ -113,6 +116,7 @@ class SideMemory {
   size_t blocksAt_;
   size_t samplesAt_;
   size_t writesAt_;
+  size_t expiriesAt_;
   size_t forgottenAt_;
   size_t bytes_;
   char* base_ = nullptr;
