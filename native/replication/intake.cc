@@ -130,6 +130,7 @@ Draft Intake::draftOf(const Item& item, const KeyPlace& place, const Entry& entr
 Applied Intake::acceptRecord(const Item& item, const KeyPlace& place, const Arrival& arrival) {
   const bool isTombstone = item.kind == protocol::ItemKind::TOMBSTONE;
   const bool isExpiry = item.kind == protocol::ItemKind::EXPIRY;
+  if (item.isProtected) store_.reclaimer().makeRoom(item.key.size() + item.value.size());
   Chain chain;
   // An item of a walk takes free space. Only one that is in use, young, protected or within a quota's minimum may push
   // others out (docs/internals/replication.md, rule 13).

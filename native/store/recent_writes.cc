@@ -10,8 +10,9 @@ namespace {
 constexpr uint64_t ARENA_BYTES_PER_NOTE = 4'096;
 constexpr uint32_t RING_NOTES_MIN = 4;
 constexpr uint32_t RING_NOTES_MAX = 4'096;
-// A segment with fewer entries is walked within a few microseconds.
-constexpr uint32_t WALKED_ENTRIES_MAX = 128;
+// Up to 128 entries in each of 1,024 segments are walked in a few milliseconds, and are not worth the rings' pages.
+// Simulated nodes have few segments, and so use their rings.
+constexpr uint32_t SEGMENTS_PER_WALKED_ENTRY = 8;
 // A hot key renews its note if that is among the last few, and so leaves the ring to others.
 constexpr uint32_t RENEWED_NOTES = 4;
 // Older items come from streams, which would flush the ring.
@@ -69,7 +70,8 @@ void RecentWrites::note(const KeyPlace& place, const Version& version) const {
   Cover& cover = covers_[number];
   const uint64_t ms = writtenAtMs(version, (segment.clock >> 16) + SKEW_MARGIN_MS);
   // Nobody asks for the writes of an only copy.
-  const bool isNeeded = segment.entries >= std::min(notesPerRing_, WALKED_ENTRIES_MAX) && !view_.isOnlyCopy(place.slot);
+  const bool isNeeded =
+      segment.entries >= view_.geometry.segments / SEGMENTS_PER_WALKED_ENTRY && view_.replicaSet(place.slot).length > 1;
   if (!isNeeded || ms + NOTED_AGE_MS_MAX < segment.clock >> 16) {
     cover.droppedMs = std::max(cover.droppedMs, ms);
     return;
