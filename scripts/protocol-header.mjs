@@ -17,8 +17,8 @@ const TABLE = new URL('../src/protocol/opcodes.ts', import.meta.url);
 
 /** Closed sets of numbers: the compiler is to notice when a switch forgets one. */
 const ENUM_CLASSES = new Set(['Opcode', 'Status']);
-/** JavaScript negotiates versions. */
-const NOT_NATIVE = new Set(['PROTOCOL_VERSION_MIN']);
+/** JavaScript negotiates versions, and pushes topologies. */
+const NOT_NATIVE = new Set(['PROTOCOL_VERSION_MIN', 'TOPOLOGY_DELTAS']);
 
 /** The C++ type of each column of the table of operations. */
 const COLUMNS = {
@@ -133,9 +133,8 @@ function renderTable({ ENUMS, ALWAYS, OPCODES }, { Opcode }) {
 }
 
 function render(spec) {
-  const entries = Object.entries(spec)
-    .filter(([name]) => !NOT_NATIVE.has(name))
-    .sort(([a], [b]) => (a < b ? -1 : 1));
+  const nativeEntries = (object) => Object.entries(object).filter(([name]) => !NOT_NATIVE.has(name));
+  const entries = nativeEntries(spec).sort(([a], [b]) => (a < b ? -1 : 1));
   const scalars = entries.filter(([, value]) => typeof value === 'number');
   const groups = entries.filter(([, value]) => typeof value === 'object');
   return `${[
@@ -147,7 +146,7 @@ function render(spec) {
     'namespace henge::protocol {',
     '',
     ...scalars.map(([name, value]) => size(name, value)),
-    ...groups.flatMap(([name, members]) => ['', ...group(name, Object.entries(members))]),
+    ...groups.flatMap(([name, members]) => ['', ...group(name, nativeEntries(members))]),
     '',
     '}  // namespace henge::protocol',
   ].join('\n')}\n`;

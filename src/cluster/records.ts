@@ -347,11 +347,6 @@ export const TopologyView = z.object({
 });
 export type TopologyView = Readonly<z.infer<typeof TopologyView>>;
 
-/** The view that is pushed to clients with every epoch. It only names the slot tables, which most clients have. */
-export function withoutRows({ table, nextTable, absences: _, ...view }: TopologyView): object {
-  return { ...view, table: { id: table.id }, ...(nextTable && { nextTable: { id: nextTable.id } }) };
-}
-
 /** Whether other nodes may ask a member for its items. A resting member responds until it stops. */
 export const mayBeAsked = ({ state, isResting }: TopologyMember): boolean => state !== 'away' || isResting === true;
 export const baseOf = ({ members }: Pick<TopologyView, 'members'>): readonly TopologyMember[] =>

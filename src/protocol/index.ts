@@ -11,4 +11,5 @@ export * from './key-facts.js';
 export * from './opcodes.js';
 export * from './password.js';
 export * from './spec.js';
+export * from './topology-delta.js';
 export * from './version.js';

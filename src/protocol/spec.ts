@@ -44,6 +44,8 @@ export const Feature = {
   LOCKS: 0x2000,
   /** Writes with FOLLOWS, the status OUT_OF_TURN, and DELETE with TAKE. */
   ORDER: 0x4000,
+  /** A client that has sent SUBSCRIBE gets the changes of the topology instead of all of it. */
+  TOPOLOGY_DELTAS: 0x8000,
 } as const;
 /** First four bytes of a hello's extras: 'HNGE'. A peer that is not Henge is recognised by the first frame. */
 export const PROTOCOL_MAGIC = 0x45474e48;

@@ -244,10 +244,9 @@ export interface NativeWorker
   ): boolean;
   /** Sends the response to a control frame, or a pushed frame. */
   respond(connection: number, frame: Uint8Array): void;
-  /** From now on the connection gets the frames of publish(). */
+  /** From now on the connection gets the farewell, and perhaps the frames of publishSlots(). */
   subscribe(connection: number, isToldOfSlots: boolean): void;
-  publish(frame: Uint8Array): void;
-  /** The same for subscribers that are told of slots, unless they are behind with reading. */
+  /** Sends a frame to subscribers that are told of slots, unless they are behind with reading. */
   publishSlots(frame: Uint8Array): void;
   /** Closes a connection after all its responses were sent. */
   finish(connection: number): void;

@@ -35,7 +35,7 @@ export class ReferenceCluster {
 
   /** Starts servers a, b, c, ... on consecutive ports from `port`. */
   static async start(count: number, port: number, overlay: TopologyOverlay): Promise<ReferenceCluster> {
-    const names = ['a', 'b', 'c', 'd', 'e'].slice(0, count);
+    const names = Array.from({ length: count }, (_, index) => 'abcde'[index] ?? `n${100 + index}`);
     const servers = await Promise.all(names.map((name, index) => ReferenceServer.start(name, port + index)));
     return new ReferenceCluster(servers, overlay);
   }

@@ -47,14 +47,18 @@ export class Forwarding {
   /** Trials that have ended since the search began. */
   #trials = 0;
   #isClosed = false;
-  readonly #madeAt: number;
+  #begunAt = 0;
 
   constructor(
     private readonly addresses: Addresses,
     private readonly options: LinkOptions,
     private readonly events: ForwardingEvents,
-  ) {
-    this.#madeAt = options.clock();
+  ) {}
+
+  /** The link is about to dial for the first time. A seed's link has no member. */
+  begin(member: string | undefined): void {
+    this.#begunAt = this.options.clock();
+    if (member !== undefined) this.assign(member, false);
   }
 
   /** The link dials seeds instead of the member's addresses. */
@@ -78,7 +82,7 @@ export class Forwarding {
    */
   get isPromising(): boolean {
     const { clock, suspectAfterMs, quickestMs } = this.options;
-    if (clock() - this.#madeAt >= 2 * (suspectAfterMs + HANDSHAKE_ROUND_TRIPS * quickestMs())) return false;
+    if (clock() - this.#begunAt >= 2 * (suspectAfterMs + HANDSHAKE_ROUND_TRIPS * quickestMs())) return false;
     const isFirstTrial = this.#trials === 0 && (this.#trial !== undefined || this.#timer !== undefined);
     return isFirstTrial && this.#mayAskSeed && !this.options.forwarders.isInside;
   }

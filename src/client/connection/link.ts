@@ -1,6 +1,7 @@
 /**
  * The link to one node: its pipeline, and its present connection. A lost connection is replaced: at once the first
  * time, then after growing, jittered pauses. Meanwhile requests wait in the pipeline until their deadlines.
+ * A new link is dormant: it dials when it gets its first request, or is woken.
  *
  * A connection is used only if it leads to the client's cluster and, on a member's link, to that member: directly, or
  * through a seed that forwards (forwarding.ts).
@@ -73,6 +74,8 @@ export class NodeLink {
   #attempts = 0;
   /** Attempts in a row that met a node without time or room for them. */
   #crowdedAttempts = 0;
+  /** The link has not dialled yet. Its node counts as healthy. */
+  isDormant = true;
   isUp = false;
   /** Reads should go to other copies. */
   isDoubtful = false;
@@ -87,7 +90,7 @@ export class NodeLink {
   #isSuspect = false;
   /** The first connection is being made, or one to a new forwarder, and has not taken long yet. */
   #isFresh = true;
-  #freshAt: number;
+  #freshAt = 0;
   readonly #breaker = new Breaker();
   /** When the client first asked for a sign of life since the last one came. */
   #askedAt = 0;
@@ -115,13 +118,21 @@ export class NodeLink {
     this.pipeline.destination = this;
     this.#drain = new Drain(this.pipeline, options.deadlines, () => this.#suspectAfterMs());
     this.forwarding = new Forwarding(this.#addresses, options, { ...events, found: (found) => this.#switchTo(found) });
-    if (memberName !== undefined) this.forwarding.assign(memberName, false);
     const open = (events: Omit<ConnectionEvents, 'identify'>): Connection => {
       const at = this.forwarding.nextSeed() ?? this.#connection?.address ?? this.address;
       return new Connection(at, options, { ...events, identify: (welcome) => this.#identify(welcome, at) });
     };
     this.#spare = new Spare(open, options.clock);
-    this.#freshAt = options.clock();
+    this.pipeline.onDemand = () => this.wake();
+  }
+
+  /** Makes the first connection, if the link is dormant. */
+  wake(): void {
+    if (!this.isDormant || this.#isClosed) return;
+    this.isDormant = false;
+    this.pipeline.vitals.beginAbsence();
+    this.forwarding.begin(this.memberName);
+    this.#freshAt = this.options.clock();
     this.#connect();
   }
 
@@ -178,6 +189,7 @@ export class NodeLink {
     const before = this.address;
     const isDirect = this.isUp && !this.forwarding.isThroughSeeds;
     const hasMoved = this.#addresses.advertise(address, isDirect) && this.address !== before;
+    if (this.isDormant) return;
     this.forwarding.assign(memberName, this.isUp);
     if (!hasMoved) return;
     if (!isDirect) this.forwarding.hurry();
@@ -187,6 +199,7 @@ export class NodeLink {
 
   /** The member has responded to another link at this address, so this link tries it next if it is down. */
   offer(address: string): void {
+    this.wake();
     if (this.forwarding.takeOffer(address)) return;
     if (this.isUp || this.#isClosed || address === this.#connection?.address) return;
     this.#addresses.find(address);
@@ -208,7 +221,7 @@ export class NodeLink {
   expect(): void {
     if (this.isUp && this.pipeline.hasAbandonedWrite)
       this.#connection?.abort('the node is back, and its connection is not');
-    if (this.isUp || this.#isClosed) return;
+    if (this.isUp || this.#isClosed || this.isDormant) return;
     this.#attempts = 0;
     this.pipeline.vitals.beginAbsence();
     this.#addresses.rewind();
@@ -227,6 +240,7 @@ export class NodeLink {
 
   /** Called every few milliseconds while calls are pending, after the sockets were polled. */
   sweep(): void {
+    if (this.isDormant) return;
     const { random, clock } = this.options;
     const nowMs = clock();
     this.pipeline.expire();
@@ -477,9 +491,14 @@ export class NodeLink {
     this.#judge();
     // Every connection subscribes to topologies, because it may be the only one left when the topology changes. A
     // failure does no harm: the first refused request shows that the topology is stale.
-    this.#tell(Opcode.SUBSCRIBE, SUBSCRIBE_MS);
+    this.subscribe();
     this.events.up(welcome.epoch);
     return this.pipeline;
+  }
+
+  /** After a delta, this makes the node push its whole topology. */
+  subscribe(): void {
+    this.#tell(Opcode.SUBSCRIBE, SUBSCRIBE_MS);
   }
 
   #dismissed(): void {

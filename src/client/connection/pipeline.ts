@@ -80,6 +80,8 @@ const NEARLY_FULL = 7 / 8;
 const KEY_WRITES_MIN = 64;
 /** A request that was refused more often waits for the cluster, so progress does not restore its whole deadline. */
 const RENEWED_ATTEMPTS_MAX = 3;
+/** A node with these features can run every call. */
+const CALL_FEATURES = FEATURES & ~Feature.TOPOLOGY_DELTAS;
 
 function handBack(write: Call): void {
   write.detach();
@@ -104,6 +106,8 @@ export class Pipeline implements FrameSink, Flushed, Sender {
   timeoutMsMin = 0;
   /** Why there is no connection. */
   lostBy: HengeError | undefined;
+  /** Called before a call is taken that may have to wait for a connection. */
+  onDemand: (() => void) | undefined;
 
   readonly #pending: PendingCalls;
   readonly #reports = new ReadReports();
@@ -193,6 +197,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
   append(draft: Draft, shared?: SharedReads, begun?: (call: Call) => void): Promise<unknown> {
     const isTight = !this.#pending.makeRoom() || this.#batchBytes >= this.limits.unsentBytesMax;
     if (isTight || this.#transport === undefined || this.isHeldBack || this.refusal !== undefined) {
+      this.onDemand?.();
       const refusal = this.#refusalOf(draft.deadlineMs);
       if (refusal !== undefined) return this.#refusals.add(refusal, draft, this.destination);
     }
@@ -242,6 +247,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
 
   /** Takes a call whose frame was already written, for this node or another one. The call fails if there is no room. */
   adopt(call: Call): void {
+    this.onDemand?.();
     const isFull = !this.#pending.makeRoom();
     const refusal = this.refusal?.() ?? (isFull ? this.#full('requests in flight') : undefined);
     if (refusal !== undefined) {
@@ -374,7 +380,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     if (!this.#isWritable) return false;
     if (renewals !== undefined) for (const { beforeWrite } of renewals.values()) beforeWrite?.();
     this.#renewals = undefined;
-    if (this.features !== FEATURES && this.#refuseUnsupported()) this.#rewrite();
+    if ((this.features & CALL_FEATURES) !== CALL_FEATURES && this.#refuseUnsupported()) this.#rewrite();
     if (!this.#hasUnsent) return false;
     const hasCalls = this.#batchBytes > 0;
     if (hasCalls && nowMs - this.#batchBeganAt > SWEEP_MS) this.#updateDeadlines(nowMs);

@@ -6,12 +6,25 @@
  * A newer topology is fetched once, however many requests were refused. A pushed topology names its slot tables without
  * containing them: the client already has them unless the list of members changed. When another node takes over from a
  * lost one, requests that still wait for the lost node are handed back and sent to the new leader.
+ *
+ * A new client is cold: it dials only the members that its calls need. A moment later it dials the others, so that a
+ * failover finds them connected. A short script has ended by then.
  */
 
-import { FAILOVER_MS_MIN, HANDED_SLOTS_BYTES, Opcode, readHandedSlots, readResponse } from '../../protocol/index.js';
+import {
+  FAILOVER_MS_MIN,
+  HANDED_SLOTS_BYTES,
+  Opcode,
+  type Outline,
+  readHandedSlots,
+  readResponse,
+  type TopologyDelta,
+} from '../../protocol/index.js';
 import { NO_NODE, type Slot, slotOf } from '../../ring/index.js';
+import { steadyTimeout } from '../base/clock.js';
 import type { Deadlines } from '../base/deadlines.js';
 import { closedError, HengeError } from '../base/errors.js';
+import { clearTimeout } from '../base/timers.js';
 import { type Call, ReadFlag } from '../calls/call.js';
 import type { Quota } from '../calls/copy-read.js';
 import { unreachableError } from '../calls/response.js';
@@ -27,6 +40,7 @@ import { Identity } from './identity.js';
 import { LeavingLinks } from './leaving.js';
 import type { RouterSettings } from './options.js';
 import { Refresher } from './refresher.js';
+import { Revisions } from './revisions.js';
 import { parsePushed, type RouteMember, Routes, type Topology } from './routes.js';
 import { SeedLinks } from './seed-links.js';
 import { Waiters } from './waiters.js';
@@ -50,6 +64,8 @@ export interface ClusterEvents extends Pick<LinkEvents, 'forwarding' | 'direct'>
 const OVERDUE_FAILOVERS = 2;
 /** Share of the nodes that must be reachable for a failover to be likely soon. */
 const FAILOVER_SHARE_MIN = 0.5;
+/** Caps the cold time. That is half of `suspectAfterMs`, so replicas are ready when a leader is suspected. */
+const COLD_MS_MAX = 250;
 
 export class ClusterMap {
   /** Hot path: the only link, if the cluster has one node. Then keys need no slot. */
@@ -70,6 +86,9 @@ export class ClusterMap {
   readonly #learners = new Map<() => void, number>();
   readonly #seeds: SeedLinks;
   readonly #leaving = new LeavingLinks((link, calls) => this.events.returned(link, calls));
+  readonly #revisions = new Revisions();
+  #isCold = true;
+  #coldTimer: NodeJS.Timeout | undefined;
   #identity = new Identity();
   /** The cluster that was given up, until the first topology of the next one. */
   #former: Identity | undefined;
@@ -106,7 +125,11 @@ export class ClusterMap {
       quickestMs,
       sizes: new SizesByPrefix(),
     };
-    this.#seeds = new SeedLinks(settings.seeds, (address) => this.#makeLink(address, undefined));
+    this.#seeds = new SeedLinks(settings.seeds, (address) => {
+      const link = this.#makeLink(address, undefined);
+      link.wake();
+      return link;
+    });
   }
 
   get epoch(): number {
@@ -166,6 +189,7 @@ export class ClusterMap {
 
   /** Waits for the first connections to the members that may lead slots, as long as they get on. */
   async connected(deadlineMs: number): Promise<void> {
+    this.#warmUp();
     const isAwaited = ({ name, state }: RouteMember, member: number): boolean =>
       state !== 'away' && this.#links[member]?.isConnecting === true && !this.isIdle(name);
     const isDone = (): boolean => !this.routes?.topology.members.some(isAwaited);
@@ -314,6 +338,7 @@ export class ClusterMap {
 
   close(error: HengeError): void {
     this.isClosed = true;
+    clearTimeout(this.#coldTimer);
     this.watches.close();
     this.#backlog.end();
     for (const link of this.allLinks()) link.close(error);
@@ -328,6 +353,13 @@ export class ClusterMap {
   /** Connects to the seeds, unless there are links to them. */
   trySeeds(): void {
     this.#seeds.dial([...this.allLinks()]);
+  }
+
+  /** Dials all members, and from now on each new one. */
+  #warmUp(): void {
+    this.#isCold = false;
+    clearTimeout(this.#coldTimer);
+    for (const link of this.#links) link?.wake();
   }
 
   #makeLink(address: string, memberName: string | undefined): NodeLink {
@@ -383,6 +415,7 @@ export class ClusterMap {
     this.#returnReads(link);
     if (this.isClosed) return;
     if (this.#seeds.isReplaced(link, [...this.allLinks()])) this.#forgetCluster();
+    if (this.routes !== undefined && this.isCutOff) this.#warmUp();
     // All addresses may have changed while no node was reachable.
     if (this.isCutOff) this.trySeeds();
     else if (link.greetings === 0 && this.#links.includes(link)) this.#seeds.search([...this.allLinks()]);
@@ -426,7 +459,7 @@ export class ClusterMap {
     const members = this.routes?.topology.members ?? [];
     const expected = this.#links.filter((_, member) => members[member]?.state !== 'away');
     this.hasDoubtfulLink = expected.some((link) => link?.isDoubtful !== false);
-    const reached = expected.filter((link) => link?.isUp && !link.isDoubtful);
+    const reached = expected.filter((link) => link?.isDormant || (link?.isUp && !link.isDoubtful));
     const mayLead = ({ name, state }: RouteMember): boolean =>
       state !== 'away' && state !== 'gone' && !this.isIdle(name);
     this.watches.look(
@@ -449,7 +482,10 @@ export class ClusterMap {
 
   #learnPushed(link: NodeLink, value: Buffer): void {
     try {
-      const { epoch, topology } = parsePushed(value.toString(), this.routes?.topology);
+      const told = JSON.parse(value.toString()) as Outline | TopologyDelta;
+      const outline = 'base' in told ? this.#resolve(link, told) : this.#revisions.note(told);
+      if (outline === undefined) return;
+      const { epoch, topology } = parsePushed(JSON.stringify(outline), this.routes?.topology);
       if (topology === undefined) void this.learn(epoch, link);
       else this.#adoptTopology(topology);
     } catch (error) {
@@ -458,8 +494,18 @@ export class ClusterMap {
     }
   }
 
+  /** The topology that a delta leads to. Undefined if that is unknown: the node is then asked, unless it is behind. */
+  #resolve(link: NodeLink, delta: TopologyDelta): Outline | undefined {
+    const outline = this.#revisions.resolve(delta);
+    if (outline !== undefined || delta.epoch < this.epoch) return outline;
+    if (delta.changes === undefined && delta.epoch > this.epoch) void this.learn(delta.epoch, link);
+    else link.subscribe();
+    return undefined;
+  }
+
   /** Adopts a topology that is newer than ours, or has newer addresses. @throws Error when no routes follow */
-  #adoptTopology(topology: Topology): void {
+  #adoptTopology(told: Topology): void {
+    const topology = this.#revisions.note(told);
     if (!this.isClosed && topology.epoch >= this.epoch) this.#enter(topology);
   }
 
@@ -499,6 +545,9 @@ export class ClusterMap {
       if (link !== undefined) link.forwarding.isAway = state === 'away';
       return link;
     });
+    const coldMs = Math.min(this.settings.suspectAfterMs / 2, COLD_MS_MAX);
+    if (this.#isCold) this.#coldTimer ??= steadyTimeout(() => this.#warmUp(), coldMs).unref();
+    else this.#warmUp();
     this.#choice = new CopyChoice(routes, this.#links, this.settings.zone, this.#linkOptions.deadlines.now);
     this.only = members.length === 1 ? this.#links[0] : undefined;
     this.#look();

@@ -157,8 +157,11 @@ export class RequestRouter {
     return this.#map.failoverMs;
   }
 
+  /** Wakes the link, because callers go by what its connection shows. */
   linkNamed(nodeName: string): NodeLink | undefined {
-    return this.#map.linkNamed(nodeName);
+    const link = this.#map.linkNamed(nodeName);
+    link?.wake();
+    return link;
   }
 
   addressOf(key: Key): string | undefined {

@@ -94,6 +94,7 @@ export class Watches implements Watchable {
     }
     this.#timer ??= setInterval(() => this.#askAll(), ASK_EVERY_MS).unref();
     this.#watchers.set(watcher, { list: this.#relist(watcher), isWhole: false });
+    this.#wakeLinks();
     this.#askAll();
     this.#judge(false);
   }
@@ -122,6 +123,7 @@ export class Watches implements Watchable {
     this.#epoch = epoch;
     this.#links = links;
     if (this.#watchers.size === 0) return;
+    this.#wakeLinks();
     for (const link of links) if (link?.isUp && this.#standings.get(link)?.greeting !== link.greetings) this.#ask(link);
     this.#judge(isNews);
   }
@@ -161,6 +163,10 @@ export class Watches implements Watchable {
     this.#listWithoutSharedBell = without;
     this.#list = list;
     return ++this.#lists;
+  }
+
+  #wakeLinks(): void {
+    for (const link of this.#links) if (link?.isDormant) link.wake();
   }
 
   #askAll(): void {

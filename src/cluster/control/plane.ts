@@ -11,7 +11,7 @@
  */
 
 import assert from 'node:assert';
-import { failoverMsOf } from '../../protocol/index.js';
+import { failoverMsOf, withoutRows } from '../../protocol/index.js';
 import { absencesAfter, isWhole } from '../absences.js';
 import { untilBeat } from '../beat.js';
 import type { Obstacle } from '../health/obstacles.js';
@@ -30,7 +30,6 @@ import {
   type TopologyRecord,
   type TopologyView,
   topologyView,
-  withoutRows,
 } from '../records.js';
 import { isLeased, type RecordKey, type RegistryRecord } from '../registry.js';
 import { topologyAfter } from '../tables.js';

@@ -3,7 +3,8 @@
  * They are made on the main thread, for requests that the HTTP thread has parsed and authorized.
  */
 
-import { type OperatorCommand, withoutRows } from '../../cluster/index.js';
+import type { OperatorCommand } from '../../cluster/index.js';
+import { withoutRows } from '../../protocol/index.js';
 import type { HealthReport } from '../../status/health.js';
 import { visiblePrefixes } from '../auth/rights.js';
 import { ConfigError } from '../config/config.js';

@@ -5,7 +5,7 @@
  * On a node without users, a client's hello is accepted as it is. Hellos of users and of nodes get a response with a
  * challenge, and only the proof that follows opens the connection (protocol/password.ts).
  */
-import { countSlots, SlotSets, type TopologyView, type WorkerCore, withoutRows } from '../../cluster/index.js';
+import { countSlots, SlotSets, type TopologyView, type WorkerCore } from '../../cluster/index.js';
 import {
   type Agreement,
   CERTIFICATE_BINDING,
@@ -13,7 +13,6 @@ import {
   certificateBinding,
   challengeFeatures,
   Feature,
-  Hint,
   helloResponseExtras,
   IMPORT_CLIENT_NAME,
   Limit,
@@ -44,6 +43,7 @@ import { arenaValueBytesMaxOf, ledValueBytesMaxOf, storedBytesMaxOf } from '../c
 import type { WorkerBoot } from '../ipc/messages.js';
 import { Inventory } from './inventory.js';
 import { LargeSlotFinder } from './large-slots.js';
+import { TopologyFeed } from './topology-feed.js';
 
 export interface ControlResponse {
   readonly frame: Buffer;
@@ -75,8 +75,6 @@ export interface Guest {
 }
 
 const NOTHING = Buffer.alloc(0);
-/** The request id of frames that a node sends without a request. */
-const PUSHED = 0;
 const FEATURES_BY_ROLE: Readonly<Record<number, number>> = {
   [Role.CLIENT]: 0,
   [Role.PEER]: 0,
@@ -87,6 +85,7 @@ const FEATURES_BY_ROLE: Readonly<Record<number, number>> = {
 export class Control {
   /** The node's health, as the primary process reported it last. */
   health: HealthReport;
+  readonly feed: TopologyFeed;
   readonly #inventory: Inventory;
   readonly #largeSlots: LargeSlotFinder;
   onRefusedCertificate: (connection: number, reason: string) => void = () => {};
@@ -94,12 +93,16 @@ export class Control {
   constructor(
     private readonly boot: WorkerBoot,
     private readonly arena: NativeArena,
-    private readonly native: Pick<NativeWorker, 'slotSets' | 'countItems' | 'bytesIn' | 'collect' | 'tls' | 'address'>,
+    private readonly native: Pick<
+      NativeWorker,
+      'slotSets' | 'countItems' | 'bytesIn' | 'collect' | 'tls' | 'address' | 'respond' | 'subscribe' | 'sayFarewell'
+    >,
     private readonly core: Pick<WorkerCore, 'clocks' | 'topology' | 'unreachable'>,
     /** Undefined: clients need no user. */
     private readonly users?: Authenticator,
   ) {
     this.health = boot.health;
+    this.feed = new TopologyFeed(native, () => this.#topology);
     this.#inventory = new Inventory(boot.self.number, arena.slotsPerSegment, native);
     this.#largeSlots = new LargeSlotFinder(arena, native);
   }
@@ -113,24 +116,6 @@ export class Control {
     return this.core.topology ?? this.boot.topology;
   }
 
-  /** The frame that tells subscribers of a new topology. */
-  news(): Buffer {
-    return textFrame(Status.OK, PUSHED, JSON.stringify(withoutRows(this.#topology)));
-  }
-
-  /**
-   * The last frame to a subscriber. It has the topology, so the client knows the next leaders, and says that no
-   * outstanding request has run or will run.
-   */
-  farewell(): Buffer {
-    return responseFrame({
-      status: Status.OK,
-      id: PUSHED,
-      hints: Hint.FAREWELL,
-      value: Buffer.from(JSON.stringify(this.#topology)),
-    });
-  }
-
   respond(frame: ControlFrame, guest: Guest): ControlResponse {
     const { requestId: id, opcode } = frame;
     switch (opcode) {
@@ -139,8 +124,9 @@ export class Control {
       case Opcode.AUTHENTICATE:
         return this.#authenticate(frame, guest);
       case Opcode.TOPOLOGY:
-        return { frame: textFrame(Status.OK, id, JSON.stringify(this.#topology)) };
+        return { frame: textFrame(Status.OK, id, this.feed.textFor(frame.connection)) };
       case Opcode.SUBSCRIBE:
+        this.feed.subscribe(frame.connection);
         return { frame: responseFrame({ status: Status.OK, id }) };
       case Opcode.STATS:
         return { frame: textFrame(Status.OK, id, JSON.stringify(this.#stats())) };
@@ -171,6 +157,7 @@ export class Control {
     if (this.users !== undefined) return this.#challengeUser(this.users, frame, guest);
 
     guest.isGreeted = true;
+    this.feed.greeted(frame.connection, agreement.features);
     const value = Buffer.from(this.boot.self.name);
     const response = responseFrame({ status: Status.OK, id, extras: this.#helloExtras(agreement, guest), value });
     return { frame: response, isWelcome: true };
@@ -240,6 +227,7 @@ export class Control {
         : checkPeer([this.boot.secret, ...(this.boot.previousSecrets ?? [])], conversation, value);
     if (typeof outcome === 'string') return last(Status.REFUSED, id, outcome);
     guest.isGreeted = true;
+    if (node === undefined) this.feed.greeted(connection, agreement.features);
     guest.rights = 'rights' in outcome ? outcome.rights : undefined;
     guest.grant = 'grant' in outcome ? outcome.grant : undefined;
     const response = Buffer.concat([outcome.proof, Buffer.from(this.boot.self.name)]);
@@ -315,9 +303,6 @@ export class Control {
     };
   }
 }
-
-export const isToldOfSlots = ({ agreement }: Guest): boolean =>
-  ((agreement?.features ?? 0) & Feature.HANDED_SLOTS) !== 0;
 
 const last = (status: Status, id: number, sentence: string): ControlResponse => ({
   frame: textFrame(status, id, sentence),

@@ -18,7 +18,7 @@ import type { Authenticator } from '../auth/authenticator.js';
 import type { WorkerReport } from '../ipc/messages.js';
 import type { RefusalCounts } from '../log/refused-connections.js';
 import { TrafficMeter } from '../telemetry/traffic.js';
-import { type Control, type Guest, isToldOfSlots } from './control.js';
+import type { Control, Guest } from './control.js';
 import type { OperatorEndpoint } from './operator-endpoint.js';
 import type { RedisPort } from './redis-port.js';
 
@@ -58,6 +58,7 @@ export class DataPlane {
       onControl: (frame) => this.#onControl(frame),
       ended: (connection) => {
         this.#guests.delete(connection);
+        parts.control.feed.ended(connection);
         parts.forwarder.ended(connection);
       },
     });
@@ -120,7 +121,8 @@ export class DataPlane {
   async #dismissClients(): Promise<boolean> {
     this.parts.native.dismissClients();
     const isNoneOutstanding = await until(() => this.parts.native.waiting() === 0, LOOK_MS, RESPONSE_MS_MAX);
-    this.parts.native.sayFarewell(isNoneOutstanding ? this.parts.control.farewell() : NOTHING);
+    if (isNoneOutstanding) this.parts.control.feed.sayFarewell();
+    else this.parts.native.sayFarewell(NOTHING);
     const haveLeft = (): boolean => {
       const { clients, forwarders } = this.parts.native.connections();
       return clients + forwarders === 0;
@@ -145,7 +147,7 @@ export class DataPlane {
   }
 
   #respond(frame: ControlFrame, guest: Guest): void {
-    const { connection, opcode, requestId } = frame;
+    const { connection, requestId } = frame;
     const { frame: response, isWelcome, isLast } = this.parts.control.respond(frame, guest);
     if (isWelcome) {
       const { node = 0, rights, role = Role.CLIENT } = guest;
@@ -155,7 +157,6 @@ export class DataPlane {
       if (!hasRoom) this.#refuseClient(connection, requestId);
       return;
     }
-    if (opcode === Opcode.SUBSCRIBE) this.parts.native.subscribe(connection, isToldOfSlots(guest));
     this.parts.native.respond(connection, response);
     if (isLast) this.parts.native.finish(connection);
   }

@@ -125,7 +125,7 @@ class NodeWorker {
       },
       wakeMaintenanceWorker: () => tell({ kind: 'wake-steward' }),
       learned: (topology) => {
-        this.#native.publish(this.#control.news());
+        this.#control.feed.publish();
         tell({ kind: 'topology', topology });
       },
       log: (event, details) => {
@@ -224,7 +224,7 @@ class NodeWorker {
       const { topology, health, config, lagLimits, lacking, pems } = message;
       if (pems !== undefined) this.#renewCertificates(pems);
       if (lacking !== undefined) this.#gateFeatures(lacking);
-      if (topology !== undefined && this.#core.adopt(topology)) this.#native.publish(this.#control.news());
+      if (topology !== undefined && this.#core.adopt(topology)) this.#control.feed.publish();
       if (topology?.sharing !== undefined) tell({ kind: 'sharing', counter: this.#core.shared.counter });
       if (lagLimits !== undefined) this.#core.shared.limitLag(lagLimits);
       if (health !== undefined) this.#control.health = health;

@@ -7,7 +7,7 @@
 import type { NodeRole, TopologyMember, TopologyView } from '../../../src/cluster/index.js';
 import { Dispatcher, WorkerCore } from '../../../src/cluster/index.js';
 import { slotsWhere } from '../../../src/cluster/worker/slot-bits.js';
-import { Control, isToldOfSlots } from '../../../src/daemon/worker/control.js';
+import { Control } from '../../../src/daemon/worker/control.js';
 import {
   helloResponseExtras,
   negotiate,
@@ -144,7 +144,10 @@ export class SimWorker {
     this.#control = new Control(bootOf(node, view), node.arena, this.native, this.core);
     this.#dispatcher = new Dispatcher(this.native, mutatedCore(this.core, this.#mutations), {
       onControl: (frame) => this.#onControl(frame),
-      ended: (connection) => this.core.forwarder.ended(connection),
+      ended: (connection) => {
+        this.#control.feed.ended(connection);
+        this.core.forwarder.ended(connection);
+      },
     });
     this.#bugs = new ForwarderBugs(node);
     this.#channelBugs = new ChannelBugs(node.world.mutations);
@@ -221,7 +224,7 @@ export class SimWorker {
   #tellClients(): void {
     if (this.#toldEpoch >= this.#view.epoch) return;
     this.#toldEpoch = this.#view.epoch;
-    this.native.publish(this.#control.news());
+    this.#control.feed.publish();
   }
 
   get #mutations(): Mutations {
@@ -276,7 +279,7 @@ export class SimWorker {
     const tell = (): void => {
       if (this.native.waiting() > 0) this.#later(1, tell);
       else {
-        this.native.sayFarewell(this.#control.farewell());
+        this.#control.feed.sayFarewell();
         this.#hasSaidFarewell = true;
         this.#settle();
       }
@@ -448,7 +451,6 @@ export class SimWorker {
       const { frame: response, isWelcome } = this.#control.respond(frame, guest);
       if (isWelcome) this.native.greet(connection, Role.CLIENT, 0, response);
       else this.native.respond(connection, mutatedTold(response, guest.name, this.#mutations));
-      if (opcode === Opcode.SUBSCRIBE) this.native.subscribe(connection, isToldOfSlots(guest));
     }
   }
 

@@ -1,8 +1,15 @@
 /** The client while an epoch spreads: many requests meet nodes that do not know it yet, and none of them fails. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type TopologyView, withoutRows } from '../../../src/cluster/index.js';
+import type { TopologyView } from '../../../src/cluster/index.js';
 import { Henge, type Topology } from '../../../src/index.js';
-import { Opcode, type RequestFrame, responseFrame, Status, textFrame } from '../../../src/protocol/index.js';
+import {
+  Opcode,
+  type RequestFrame,
+  responseFrame,
+  Status,
+  textFrame,
+  withoutRows,
+} from '../../../src/protocol/index.js';
 import { movedTo, ReferenceCluster } from '../../support/client-cluster.js';
 import { PORT } from '../../support/client-server.js';
 import { pass, until, useSteadyTime } from '../../support/steady-time.js';
