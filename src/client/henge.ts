@@ -19,7 +19,7 @@ import { Compressor } from './compression/compressor.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import type { Parts } from './keyspace/operations.js';
 import { LargeValues } from './large/large-values.js';
-import type { LoadEvents } from './loading/fill.js';
+import type { LoadEvents } from './loading/fill-base.js';
 import { Flights } from './loading/flight.js';
 import { type LockCounts, Locks } from './locks/locks.js';
 import { Near, type NearCounts } from './near/near.js';

@@ -37,10 +37,9 @@ export type { Keyspace } from './keyspace/keyspace.js';
 export type { CommandContext } from './keyspace/tracing.js';
 export type { LargeOptions, LargeValuesOption } from './large/settings.js';
 export type { ByteSource } from './large/write-stream.js';
-export type { Loader } from './loading/flight.js';
+export type { BatchLoader, Loader } from './loading/loader.js';
 export type { LoaderRun } from './loading/loader-run.js';
 export type {
-  BatchLoader,
   GetOrSetManyOptions,
   GetOrSetOptions,
   LoadingOptions,

@@ -5,10 +5,10 @@ import { shown } from '../base/arguments.js';
 import { wrongArgument } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { idOf } from './ids.js';
+import type { BatchLoader } from './loader.js';
 import { LoaderContext } from './loader-context.js';
 import { type LoaderRun, type Runner, runLoader } from './loader-run.js';
 import type { Load } from './nesting.js';
-import type { BatchLoader } from './options.js';
 
 /** Each value may bring tags, whose requests keep to no window. */
 const STORED_AT_ONCE = 1_000;

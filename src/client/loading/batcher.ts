@@ -12,8 +12,8 @@
 import type { Key } from '../base/key.js';
 import { eventLoop, setTimeout } from '../base/timers.js';
 import { Batch, type Batched, type Member } from './batch.js';
+import type { BatchLoader } from './loader.js';
 import { OpenKeys } from './open-keys.js';
-import type { BatchLoader } from './options.js';
 
 /** The keys that wait for other processes are read again at this rate. */
 const POLLS_PER_MS_MAX = 10;

@@ -8,26 +8,21 @@
 import { RequestFlag, type Version } from '../../protocol/index.js';
 import { abortable } from '../base/abort.js';
 import type { HengeError } from '../base/errors.js';
-import type { Key } from '../base/key.js';
 import { appNow } from '../base/moment.js';
 import { performance, setTimeout } from '../base/timers.js';
 import { type Lease, tokenOf } from '../calls/response.js';
-import type { Tagging } from '../codec/envelope.js';
 import type { Judged } from '../reading/value-resolver.js';
-import type { RequestRouter } from '../routing/request-router.js';
 import { LoadTags } from '../tags/load-tags.js';
 import type { TagRead } from '../tags/marker-read.js';
 import { parseTags } from '../tags/options.js';
-import type { Tags } from '../tags/tags.js';
 import type { Batched } from './batch.js';
+import type { FillBase, Filled } from './fill-base.js';
 import type { FlightCache } from './flight-cache.js';
+import type { Loader } from './loader.js';
 import { LoaderContext } from './loader-context.js';
 import { type LoaderRun, runLoader } from './loader-run.js';
 import { Load } from './nesting.js';
-import type { Loader, LoadSettings } from './options.js';
 import { loadDeadlineMsOf, revalidateMsOf, type Task } from './options.js';
-import type { Permits } from './permits.js';
-import type { Renewals } from './renewals.js';
 import { supersede } from './supersede.js';
 import { validateLoaded } from './validation.js';
 
@@ -41,26 +36,6 @@ const VAIN_LOADS_MAX = 2;
 
 /** The lease if no node could be asked. */
 export const NO_LEASE: Lease = { isTaken: false, condition: undefined };
-
-export interface LoadEvents {
-  /** Is called for every loaded value that the cache did not store. */
-  readonly unstored: (key: Key, error: HengeError) => void;
-  /** Is called once for every failed load that a stale value hid from a caller. */
-  readonly refreshFailed: (key: Key, error: unknown) => void;
-  readonly loaderEnded: (scope: string, run: LoaderRun) => void;
-}
-
-/** The parts of a client that all its fills use. */
-export interface FillBase extends LoadEvents {
-  readonly cache: FlightCache;
-  readonly settings: LoadSettings;
-  readonly permits: Permits;
-  readonly renewals: Renewals;
-  readonly router: RequestRouter;
-  readonly tags: Tags;
-  /** Counts the reads and loaders that fills have begun, to order them against calls. */
-  readonly stamps: { last: number };
-}
 
 /** A read of the key, as far as tags depend on it. */
 export interface KeyRead {
@@ -88,19 +63,6 @@ export interface Start {
 
 /** The value, or the error of a read. Each caller handles that by its own `onCacheError`. */
 export type Outcome = Filled | { readonly cacheError: unknown };
-
-export interface Filled {
-  readonly value: unknown;
-  /** The value after the `validate` of the fill's own task. */
-  readonly output?: unknown;
-  /** As in Freshness. */
-  readonly plainBytes?: number;
-  readonly tagging?: Tagging | undefined;
-  /** The value is from this fill's loader, not from the cache. */
-  readonly isLoaded?: boolean;
-  /** The loader added tags, and the cache could give no stamp. The value was not stored. */
-  readonly stampError?: unknown;
-}
 
 interface Previous {
   readonly load: Load;

@@ -38,10 +38,7 @@ import { parseTags } from '../tags/options.js';
 import { Backoff } from './backoff.js';
 import {
   Fill,
-  type FillBase,
-  type Filled,
   type KeyRead,
-  type LoadEvents,
   leaseOf,
   NO_LEASE,
   nextRead,
@@ -50,6 +47,7 @@ import {
   type Start,
   WAIT_MS_MAX,
 } from './fill.js';
+import type { FillBase, Filled, LoadEvents } from './fill-base.js';
 import { FlightCache, isUndecodable, type LoadParts, UNUSABLE, validated } from './flight-cache.js';
 import { ID_MARK, idOf } from './ids.js';
 import { LastValues } from './last-values.js';
@@ -59,7 +57,6 @@ import {
   fallbackMsOf,
   GET_OR_SET_OPTIONS,
   LIST_OPTIONS,
-  type Loader,
   revalidateMsOf,
   slowMsOf,
   type Task,
@@ -68,8 +65,6 @@ import { Permits } from './permits.js';
 import { Renewals } from './renewals.js';
 import { TransientMap } from './transient-map.js';
 import { validate } from './validation.js';
-
-export type { Loader };
 
 /** How long after this client's clear tokens are in doubt. Nodes void them for a millisecond, plus clock skew. */
 const DOUBT_AFTER_CLEAR_MS = 250;

@@ -16,7 +16,8 @@ import { BatchEntry, Batcher } from './batcher.js';
 import type { Flights, KeyListener } from './flight.js';
 import { idOf } from './ids.js';
 import { ListBulks } from './list-bulks.js';
-import { type BatchLoader, type GetOrSetManyOptions, LIST_OPTIONS, type Task } from './options.js';
+import type { BatchLoader } from './loader.js';
+import { type GetOrSetManyOptions, LIST_OPTIONS, type Task } from './options.js';
 
 /** Their leases take 10,000 renewals a second. */
 const BATCH_KEYS_DEFAULT = 5_000;

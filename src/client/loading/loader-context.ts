@@ -1,6 +1,6 @@
 /** The argument of a loader. */
 
-import type { Loader } from './options.js';
+import type { Loader } from './loader.js';
 
 type Context = Parameters<Loader<unknown>>[0];
 

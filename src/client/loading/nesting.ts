@@ -9,9 +9,8 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import type { Task } from './options.js';
 import type { Permits } from './permits.js';
-import { Ticket } from './ticket.js';
+import { type LoadCall, Ticket } from './ticket.js';
 import { TransientMap } from './transient-map.js';
 
 const context = new AsyncLocalStorage<Load>();
@@ -23,10 +22,11 @@ const open = new TransientMap<string, Load[]>();
 export class Load extends Ticket {
   /** The token of the fill lease that this load holds. */
   token: Version | undefined;
+  declare readonly permits: Permits;
   readonly key: Key;
   readonly id: string;
 
-  constructor(permits: Permits, task: Task, isBackground: boolean) {
+  constructor(permits: Permits, task: LoadCall, isBackground: boolean) {
     super(permits, task, isBackground);
     const { key, id } = task;
     this.key = key;

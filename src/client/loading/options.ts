@@ -22,25 +22,8 @@ import type { ReadNote } from '../reading/counts.js';
 import type { TagOptions } from '../tags/options.js';
 import type { BatchEntry } from './batcher.js';
 import type { ListBulks } from './list-bulks.js';
+import type { BatchLoader, Loader } from './loader.js';
 import { checkValidator, type StandardSchema } from './validation.js';
-
-/**
- * Loads a value from its origin. `signal` fires when no caller is waiting any more, or when the loader takes too long.
- */
-export type Loader<T> = (context: {
-  readonly signal: AbortSignal;
-  /** Adds tags to the value, at any time until the loader returns. A later call has no effect, and emits a warning. */
-  readonly addTags: (...tags: (string | readonly string[])[]) => void;
-}) => T | PromiseLike<T>;
-
-/**
- * Loads the values of the missing keys, and returns them by key. It leaves out keys without a value. `addTags` tags all
- * of its values.
- */
-export type BatchLoader<K extends Key, T> = (
-  missing: K[],
-  context: Parameters<Loader<T>>[0],
-) => ReadonlyMap<Key, T | undefined> | PromiseLike<ReadonlyMap<Key, T | undefined>>;
 
 /** Options of `getOrSet`. */
 export interface GetOrSetOptions<T = unknown> extends LoadOptions<T>, TagOptions {

@@ -8,8 +8,7 @@
  */
 
 import { LinkedMap } from '../base/linked-map.js';
-import type { Task } from './options.js';
-import type { Ticket } from './ticket.js';
+import type { LoadCall, Ticket } from './ticket.js';
 
 /** With each further such number of origins, the paths of new ones are a step shorter. */
 const ORIGINS_MAX = 128;
@@ -17,7 +16,7 @@ const STALLED_BRANCHES_MAX = 3;
 const FIRST_PARTS = /^([^:/]{1,32}[:/])?([^:/]{1,32}[:/])?/;
 const PART_WITH_ID = /(?<![^:/])[^:/\d]*\d[^:/]*/g;
 
-function pathOf({ id, scope, load }: Task): string[] {
+function pathOf({ id, scope, load }: LoadCall): string[] {
   const [, first = '', second = ''] = FIRST_PARTS.exec(id.slice(scope.length)) ?? [];
   const parts = [scope + first, second].map((part) => part.replace(PART_WITH_ID, '*'));
   return [Function.prototype.toString.call(load), ...parts];
@@ -74,7 +73,7 @@ export class Origins {
   readonly #inUse = new Set<Origin>();
 
   /** Call `tidy` afterwards, unless the origin gets a load. */
-  of(task: Task, isBackground: boolean): Origin {
+  of(task: LoadCall, isBackground: boolean): Origin {
     const path = pathOf(task);
     let origin = isBackground ? this.#background : this.#foreground;
     for (const [depth, name] of path.entries()) {

@@ -15,9 +15,8 @@
 
 import { HengeError } from '../base/errors.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
-import type { Task } from './options.js';
 import { type Origin, Origins } from './origins.js';
-import type { Ticket } from './ticket.js';
+import type { LoadCall, Ticket } from './ticket.js';
 
 const LOADS_DEFAULT = 100;
 /** Most top-level loads of an origin that wait for a permit. Nested loads have only the deadlines of their waiters. */
@@ -66,7 +65,7 @@ export class Permits {
   }
 
   /** Whether a refresh would begin at once. */
-  hasRoomForRefresh(task: Task): boolean {
+  hasRoomForRefresh(task: LoadCall): boolean {
     if (this.#stalled.size === 0) return this.#hasRoom(true, false);
     const origin = this.#origins.of(task, true);
     this.#origins.tidy(origin);

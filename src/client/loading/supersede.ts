@@ -11,7 +11,7 @@ import { HengeError, type HengeErrorCode } from '../base/errors.js';
 import type { WriteOptions } from '../calls/options.js';
 import { type Lease, tokenOf } from '../calls/response.js';
 import type { LoadTags } from '../tags/load-tags.js';
-import type { FillBase, Filled } from './fill.js';
+import type { FillBase, Filled } from './fill-base.js';
 import { itemTtlMsOf, type Task, ttlMsOf } from './options.js';
 
 /** The node works, and has refused this value. After other errors the caller does not wait for another deadline. */

@@ -1,7 +1,21 @@
 /** A load as a node in the graph of who waits for whom. The graph spans clients, and has no cycles (nesting.ts). */
 
-import type { Task } from './options.js';
-import type { Permits } from './permits.js';
+import type { Key } from '../base/key.js';
+
+/** The call that began a load, as far as permits depend on it. */
+export interface LoadCall {
+  readonly key: Key;
+  readonly id: string;
+  readonly scope: string;
+  readonly load: object;
+}
+
+/** The permits of a client, which hear of each change in the graph. */
+interface GraphListener {
+  promote(ticket: Ticket, waiter: Ticket): void;
+  demote(ticket: Ticket, waiter: Ticket): void;
+  update(ticket: Ticket): void;
+}
 
 const NO_WAITERS: ReadonlySet<Ticket> = new Set();
 const NONE_AWAITED: ReadonlyMap<Ticket, number> = new Map();
@@ -19,8 +33,8 @@ export class Ticket {
 
   /** `isBackground`: its callers can do with a stale value. */
   constructor(
-    readonly permits: Permits,
-    readonly task: Task,
+    readonly permits: GraphListener,
+    readonly task: LoadCall,
     public isBackground: boolean,
   ) {}
 

@@ -45,14 +45,14 @@ describe.each([{ staleWhileRevalidate: '1h' }, { staleIfError: '1h' }, { staleIf
     it.each([undefined, null, 'refused'])('removes the old value: %s', async (result) => {
       server.intercept = ({ value }) => (value.includes('refused') ? { status: Status.TOO_LARGE } : 'serve');
       await cache.getOrSet('k', () => result, options);
-      await pass(20);
+      await vi.waitFor(() => expect(server.items.has('k')).toBe(false), 5_000);
       await expect(cache.getOrSet('k', fail, options)).rejects.toThrow('down');
     });
 
     it('leaves a newer write', async () => {
       const other = await connect();
       await cache.getOrSet('k', () => other.set('k', 'newer').then(() => undefined), options);
-      await pass(20);
+      await pass(100);
       expect(await cache.get('k')).toBe('newer');
     });
   },
