@@ -26,6 +26,7 @@ import {
   ResultKind,
 } from '../calls/call.js';
 import { HeldCalls } from '../calls/held.js';
+import { Pauses } from '../calls/pauses.js';
 import { requestError } from '../calls/request-error.js';
 import { deadlineError, errorOf, lostError, shedError, unsentError } from '../calls/response.js';
 import { Budget, isBehind, type RetryReasonKind, retryAfter, retryReasonOf, whyNotReady } from '../calls/retry.js';
@@ -58,6 +59,7 @@ export class RequestRouter {
   /** Checks the deadlines of calls that have not reached the request router. Returns whether any are left. */
   onSweep = (): boolean => false;
   readonly #map: ClusterMap;
+  readonly #pauses = new Pauses();
   readonly #held: HeldCalls;
   readonly sharedReads: SharedReads;
   readonly #budget = new Budget();
@@ -538,7 +540,7 @@ export class RequestRouter {
 
   async #pause(delayMs: number, from: Failed | undefined): Promise<void> {
     if (from?.epoch !== undefined) await this.#map.learn(from.epoch, from.link);
-    if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
+    if (delayMs > 0) await this.#pauses.wait(delayMs, { nowMs: this.now, waiting: this.#held.count });
   }
 
   /** Repeats upkeep by the time of the nodes, without keeping the process alive. Returns a function that ends it. */

@@ -4,6 +4,7 @@ import { SteadyClock } from '../../../src/client/base/clock.js';
 import { HengeError } from '../../../src/client/base/errors.js';
 import { Call, FrameBuffer, rawDraft } from '../../../src/client/calls/call.js';
 import { HeldCalls } from '../../../src/client/calls/held.js';
+import { Pauses } from '../../../src/client/calls/pauses.js';
 import { Opcode, Status } from '../../../src/protocol/index.js';
 
 it('makes one error for an overdue call, however long its queue goes on waiting', () => {
@@ -22,4 +23,13 @@ it('judges nodes by real time in a busy process whose timers are 5 ms late', () 
   const clock = new SteadyClock(() => nowMs);
   for (; nowMs < 1_500; nowMs += 15) clock.tick(true);
   expect(clock.now()).toBe(1_500);
+});
+
+it('wakes ten times the retries with no more timers', async () => {
+  for (const length of [200, 2_000]) {
+    const pauses = new Pauses();
+    const all = Array.from({ length }, (_, at) => pauses.wait(1 + (at % 50), { nowMs: 0, waiting: length }));
+    expect(new Set(all).size).toBe(10);
+    await Promise.all(all);
+  }
 });
