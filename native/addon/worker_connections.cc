@@ -360,7 +360,6 @@ std::vector<Method> connectionMethods() {
       {"greet", locked<greet>},
       {"login", locked<login>},
       {"respond", locked<tell<&Engine::respond>>},
-      {"publish", locked<tell<&Engine::publish>>},
       {"publishSlots", locked<tell<&Engine::publishSlots>>},
       {"subscribe", locked<tell<&Engine::subscribe>>},
       {"finish", locked<tell<&Engine::finish>>},

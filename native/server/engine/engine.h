@@ -3,7 +3,7 @@
 //
 //   a connection's bytes ─▶ receive() ─▶ Session ─▶ Outlet::write()
 //                                            └─▶ News for JavaScript: control frames, connections that ended, epochs
-//   JavaScript's calls   ─▶ greet(), respond(), publish() ... ─▶ settle() ─▶ Outlet::write()
+//   JavaScript's calls   ─▶ greet(), respond() ... ─▶ settle() ─▶ Outlet::write()
 //
 // Its driver (loop.h, or the simulator) works in rounds. It hands in all bytes that have arrived, and then calls
 // settle(), which sends the frames that requests of one connection, or JavaScript, caused for others. Only receive(),
@@ -129,9 +129,7 @@ class Engine final : public Inlet {
   void login(int32_t connection, std::string_view refusal, std::shared_ptr<const Rights> rights);
   void respond(int32_t connection, std::string frame);
   void subscribe(int32_t connection, bool isToldOfSlots);
-  // Sends a frame to all subscribers.
-  void publish(std::string frame);
-  // The same for those that asked to be told of handed-over slots.
+  // Sends a frame to the subscribers that asked to be told of handed-over slots.
   void publishSlots(std::string frame);
   // Closes the connection after all its frames were sent.
   void finish(int32_t connection) { said_.push_back({connection, nullptr}); }

@@ -75,13 +75,6 @@ void Engine::subscribe(int32_t number, bool isToldOfSlots) {
   if (connection != nullptr) connection->notices = isToldOfSlots ? Notices::TOPOLOGY_AND_SLOTS : Notices::TOPOLOGY;
 }
 
-void Engine::publish(std::string frame) {
-  const auto piece = std::make_shared<const std::string>(std::move(frame));
-  for (const Connection& connection : connections_) {
-    if (connection.notices != Notices::NONE) said_.push_back({connection.number, piece});
-  }
-}
-
 // The frame is only a hint, so a client that is behind with reading does without it.
 void Engine::publishSlots(std::string frame) {
   const auto piece = std::make_shared<const std::string>(std::move(frame));

@@ -6,7 +6,7 @@
  *                   ▲                            └▶ control.ts, operator-endpoint.ts: hello, topology, statistics,
  * commands
  *                   │                               forwarder.ts, redis-port.ts: FORWARD, passwords of Redis clients
- *                   └── greet(), respond(), publish() ...
+ *                   └── greet(), respond() ...
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
