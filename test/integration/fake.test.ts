@@ -338,6 +338,14 @@ describe.each([...NODE_KINDS, 'the fake'])('%s', (kind) => {
     expect(cache.metrics()).toMatchObject({ unstored: 0, near: { hits: 0, misses: 0 } });
   });
 
+  it('loads the missing keys of a list together, and removes a row that a refresh finds deleted', async () => {
+    const load = vi.fn((keys: string[]) => new Map(keys.map((key) => [key, key.toUpperCase()])));
+    await cache.set('b', 'old');
+    expect(await cache.getOrSetMany(['a', 'b', 'c'], load)).toEqual(['A', 'old', 'C']);
+    await cache.getOrSetMany(['b'], () => new Map(), { refresh: true });
+    expect([await cache.getMany(['a', 'b']), load.mock.calls.length]).toEqual([['A', undefined], 1]);
+  });
+
   it('does not store values loaded before a delete, and gives the lease back when a load fails', async () => {
     const stale = await cache.getOrSet('k', async () => {
       await cache.delete('k');

@@ -71,13 +71,13 @@ it('an unusable value is a miss with a cause of its own', async () => {
 
 it('a stale value is a hit only for callers that take it', async () => {
   const options = { ttl: 1, staleIfError: '1h', tags } as const;
-  const nothing = () => undefined;
+  const failing = () => Promise.reject(new Error('down'));
   await cache.getOrSet('stale', () => 1, options);
   await expect.poll(() => cache.get('stale'), LONG_TIMEOUT).toBeUndefined();
   expect(await counted(() => times(40, () => cache.get('stale')))).toEqual([0, 40]);
   expect(await counted(() => times(40, () => cache.getEntry('stale', { stale: true })))).toEqual([40, 0]);
-  expect(await counted(() => cache.getOrSet('stale', nothing, options))).toEqual([0, 1]);
-  expect(await counted(() => cache.getOrSet('stale', nothing, { ttl: 1, staleWhileRevalidate: '1h' }))).toEqual([1, 0]);
+  expect(await counted(() => cache.getOrSet('stale', failing, options))).toEqual([0, 1]);
+  expect(await counted(() => cache.getOrSet('stale', failing, { ttl: 1, staleWhileRevalidate: '1h' }))).toEqual([1, 0]);
   await cache.invalidateTags('a');
   expect(await counted(() => cache.get('stale'))).toEqual([0, 1]);
 });
