@@ -210,7 +210,9 @@ export class FailoverRunner {
       canRespond,
       isOverdue: (number, isCovered) => {
         if (nowMs - (inquiry.asked?.get(number) ?? nowMs) < FAILOVER_WAIT_MS_MIN) return false;
-        const timeoutMs = isCovered && number !== formerSet[0] ? 0 : this.#timeoutMs(inquiry, number, isCovered);
+        // The slot may have been handed over within the former epoch.
+        const mayHaveLed = number === formerSet[0] || former?.isPartner(slot, number) === true;
+        const timeoutMs = isCovered && !mayHaveLed ? 0 : this.#timeoutMs(inquiry, number, isCovered);
         return nowMs - askedMs >= timeoutMs;
       },
     };
