@@ -79,9 +79,10 @@ export class FlightCache {
   }
 
   #readFor(task: Task, options: GetOptions | undefined, markers: TagRead[] | undefined): Promise<Judged> {
+    if (task.bulks === undefined) return validated(task, this.#read(task.key, options, task.scope, markers));
     const { queues } = this.parts;
     const outer = queues.bulk;
-    queues.bulk ??= task.bulks?.next('read');
+    queues.bulk ??= task.bulks.next('read');
     const found = this.#read(task.key, options, task.scope, markers);
     queues.bulk = outer;
     return validated(task, found);
