@@ -30,7 +30,7 @@ export type Measured = (id: number) => Promise<number>;
 const SIDE = `${process.pid}:`;
 
 const LIST = { keys: 100, misses: 10 };
-/** So many lists share no key. They outnumber the calls in flight, whose reads a client could otherwise merge. */
+/** Number of disjoint lists. They outnumber the calls in flight, whose reads a client could otherwise merge. */
 const LISTS = 100;
 
 /** By the names in the ids of their cases. */
