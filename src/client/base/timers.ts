@@ -6,12 +6,15 @@
  * `Date` is left to the app, so that a test can make values stale.
  */
 
+import { executionAsyncResource } from 'node:async_hooks';
 import { Socket } from 'node:net';
 import { performance as perfHooks } from 'node:perf_hooks';
 import timers from 'node:timers';
 import { scheduler } from 'node:timers/promises';
 
 type Run = () => void;
+
+const IS_NODE = !('bun' in process.versions || 'deno' in process.versions);
 
 /** The part of `globalThis` that the client would use. */
 export interface TimeSource {
@@ -50,7 +53,7 @@ function realTime(): TimeSource {
   const names = ['setTimeout', 'setInterval', 'clearTimeout'] as const;
   const [setTimeout, setInterval, clearTimeout] = names.map((name) => originalOf(timers[name], name));
   const isFaked = names.some((name) => isReplaced(originalOf(timers[name], name), name));
-  const Timeout = isFaked && !('bun' in process.versions || 'deno' in process.versions) ? timeoutClass() : undefined;
+  const Timeout = isFaked && IS_NODE ? timeoutClass() : undefined;
   if (Timeout === undefined) return { setTimeout, setInterval, clearTimeout, performance } as TimeSource;
   return {
     // A new Timeout begins with its first refresh.
@@ -93,14 +96,26 @@ function realSetImmediate(): Defer {
     : (run, ...values) => void nextIteration().then(() => run(...values));
 }
 
-const utilization =
-  'bun' in process.versions || 'deno' in process.versions ? undefined : perfHooks.eventLoopUtilization;
+const utilization = IS_NODE ? perfHooks.eventLoopUtilization : undefined;
 
 /** The time for which the event loop has not waited. It stands still where only a stub measures that. */
 const activeMs = (): number => (source === REAL_TIME ? (utilization?.()?.active ?? 0) : 0);
 
 /** Iterations of the event loop. The simulator replaces them. */
 export const eventLoop = { nextTick: realNextTick(), setImmediate: realSetImmediate(), activeMs };
+
+let keptTick: object | undefined;
+
+/**
+ * Keeps one of Node's tick objects alive. A major GC that finds none drops their shape, and V8 then builds every later
+ * one on its slow path, at five times the cost. That is likely while an app loads its modules after it has connected.
+ */
+export function keepTickShape(): void {
+  if (!IS_NODE || keptTick !== undefined) return;
+  eventLoop.nextTick(() => {
+    keptTick = executionAsyncResource();
+  });
+}
 
 /**
  * A time limit for the app's own code, which the app's fake timers can end too. Returns a function that cancels it.
