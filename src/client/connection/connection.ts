@@ -8,7 +8,7 @@ import { backoffMs, Opcode, type ResponseFrame, Role, readResponse, reasonOf, St
 import { endpointOf } from '../base/address.js';
 import { steadyTimeout } from '../base/clock.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
-import { clearTimeout, eventLoop, freeNodeTicks, performance, queueMicrotask } from '../base/timers.js';
+import { clearTimeout, freeNodeTicks, performance, queueMicrotask } from '../base/timers.js';
 import { bindingOf } from './binding.js';
 import { HELLO_ID, type Introduction, introduce, type Welcome } from './credentials.js';
 import { FrameReader, type FrameSink } from './frame-reader.js';
@@ -207,7 +207,7 @@ export class Connection implements FrameSink {
     if (this.#isLost) return;
     this.events.received(count);
     this.#read(count);
-    if (this.#reader.hasRest) eventLoop.setImmediate(this.readRest);
+    if (this.#reader.hasRest) this.#reader.sink.putOff?.(this.readRest);
   }
 
   /** Handles the responses that were read, and put off to the end of the event-loop iteration. */

@@ -8,13 +8,14 @@
  *   some have responded          when the others have too, but within HOLD_MS_MAX
  *
  * While the event loop is busy (loop-load.ts), the last line holds for every wave, and none goes before the iteration
- * ends. So one wave is in flight, and the time that writes would take goes to the app.
+ * ends. So one wave is in flight, and the time that writes would take goes to the app. Responses wait for the
+ * iteration's end too. The callers of all nodes then go on together, which keeps their code in the processor's caches.
  *
  * No wave is held for a node that is slower than the first to respond, or that has been silent since an earlier hold.
  */
 
 import type { Deadlines } from '../base/deadlines.js';
-import { clearTimeout, eventLoop, setTimeout } from '../base/timers.js';
+import { clearTimeout, eventLoop, keepTickShape, setTimeout } from '../base/timers.js';
 import { LoopLoad } from './loop-load.js';
 
 /** A pipeline, as the flusher sees it. */
@@ -54,10 +55,13 @@ export class Flusher {
   /** When the first tick of the next wave ended. */
   #dueAt: number | undefined;
   readonly #load: LoopLoad;
+  /** Each handles the responses that a connection has put off. Undefined: this iteration gathers none. */
+  #readers: (() => void)[] | undefined;
 
   constructor(private readonly deadlines: Deadlines) {
     this.#flushedAt = deadlines.now();
     this.#load = new LoopLoad(this.#flushedAt);
+    keepTickShape();
   }
 
   /** Hot path, once for each link and tick. */
@@ -79,6 +83,17 @@ export class Flusher {
     if (this.#due.length > 0) this.#awaitIteration();
   }
 
+  get gathersResponses(): boolean {
+    return this.#wait === 'nothing' ? this.#load.isBusy : this.#wait === 'iteration' && this.#readers !== undefined;
+  }
+
+  /** Runs `read` at the end of this iteration of the event loop. */
+  putOff(read: () => void): void {
+    if (this.gathersResponses) this.#awaitIteration();
+    if (this.#readers === undefined) eventLoop.setImmediate(read);
+    else this.#readers.push(read);
+  }
+
   readonly #endTick = (): void => {
     this.#isTickScheduled = false;
     const nowMs = this.deadlines.now();
@@ -98,8 +113,19 @@ export class Flusher {
   #awaitIteration(): void {
     if (this.#wait !== 'nothing') return;
     this.#wait = 'iteration';
+    if (this.#load.isBusy) {
+      this.#readers ??= [];
+      // An immediate of its own, so that the callers' next calls join the wave.
+      eventLoop.setImmediate(this.#readAll);
+    }
     eventLoop.setImmediate(this.#endIteration);
   }
+
+  readonly #readAll = (): void => {
+    const readers = this.#readers ?? [];
+    this.#readers = undefined;
+    for (const read of readers) read();
+  };
 
   readonly #endIteration = (): void => {
     if (this.#wait !== 'iteration') return;

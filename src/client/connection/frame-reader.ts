@@ -29,7 +29,9 @@ export interface FrameSink {
   /** Handles the frame in bytes [at, end). False: the frame is invalid, so nothing after it can be read either. */
   takeFrame(bytes: Buffer, view: DataView, at: number, end: number): boolean;
   /** How many of the complete frames to pass on in this read. The others wait for `readRest`. */
-  framesAtOnce?(arrived: number): number;
+  framesAtOnce?(arrived: number, bytes: number): number;
+  /** Must call `readRest` before this iteration of the event loop ends. */
+  putOff?(readRest: () => void): void;
   /** Sees the header of a large, incomplete frame. Undefined: the whole frame is to come by `takeFrame`. */
   claimValue?(header: DataView): ValueSink | undefined;
 }
@@ -74,7 +76,7 @@ export class FrameReader {
     this.#filled += count;
     if (this.#claimed !== undefined) return this.#filled < this.#claimed.value.length || this.#passOn(this.#claimed);
     const arrived = this.#countFrames();
-    const atOnce = this.sink.framesAtOnce?.(arrived) ?? arrived;
+    const atOnce = this.sink.framesAtOnce?.(arrived, this.#filled - this.#start) ?? arrived;
     this.#hasRest = false;
     if (!this.#takeFrames(atOnce < arrived ? atOnce : Number.POSITIVE_INFINITY)) return false;
     this.#hasRest = atOnce < arrived;

@@ -67,6 +67,8 @@ const FRAME_BUFFER_BYTES = 128 * 1_024;
 const SPARE_BUFFERS_MAX = 8;
 /** With fewer responses, the second write that `framesAtOnce` causes costs more than the wait that it saves. */
 const SPLIT_FRAMES_MIN = 32;
+/** More responses do not wait for those of other nodes, so that the reader's buffer stays small. */
+const GATHERED_BYTES_MAX = 32 * 1_024;
 /** Offsets in a response. */
 const STATUS_AT = 4;
 const HINTS_AT = 5;
@@ -512,8 +514,13 @@ export class Pipeline implements FrameSink, Flushed, Sender {
    * process is idle until the node has responded. So half of the callers go first, and both sides work at the same
    * time.
    */
-  framesAtOnce(arrived: number): number {
+  framesAtOnce(arrived: number, bytes: number): number {
+    if (this.flusher.gathersResponses && bytes <= GATHERED_BYTES_MAX) return 0;
     return arrived >= SPLIT_FRAMES_MIN && 4 * arrived > 3 * this.#owed ? arrived >> 1 : arrived;
+  }
+
+  putOff(readRest: () => void): void {
+    this.flusher.putOff(readRest);
   }
 
   /** Claims bytes that are the result as they stand, if only one caller waits for them. */

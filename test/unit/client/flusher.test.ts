@@ -41,7 +41,7 @@ async function afterWave(nodes: number, last: Partial<Flushed> = {}) {
     await write();
   };
   await write();
-  return { respond, waves: () => flush.mock.calls.length / nodes };
+  return { flusher, links, respond, waves: () => flush.mock.calls.length / nodes };
 }
 
 it.for([3, 6, 12])('with %i nodes the next wave goes right after the last response', async (nodes) => {
@@ -102,6 +102,32 @@ it('a busy event loop keeps one wave in flight, and writes the next at the end o
   expect(waves()).toBe(1);
   await iteration();
   expect(waves()).toBe(2);
+});
+
+it('a busy event loop takes all responses, then lets their callers go on, and then writes the next wave', async () => {
+  const { flusher, links, waves } = await whileBusy(0.9);
+  const seen: number[] = [];
+  for (const link of links) {
+    flusher.putOff(() => {
+      flusher.responded(link);
+      queueMicrotask(() => seen.push(links.filter(({ wave }) => wave === 'responded').length));
+    });
+  }
+  await iteration();
+  expect([seen, waves()]).toEqual([[3, 3, 3], 2]);
+});
+
+it('a busy event loop takes the responses that it has put off before it writes after a pause', async () => {
+  const { flusher, respond, waves } = await whileBusy(0.9, 3, { isUrgent: true });
+  const seen: number[] = [];
+  flusher.putOff(() => seen.push(waves()));
+  vi.advanceTimersByTime(15_000);
+  vi.mocked(eventLoop.activeMs).mockReturnValue(15_000);
+  await respond(0, 0);
+  expect(flusher.gathersResponses).toBe(false);
+  await iteration();
+  await iteration();
+  expect([seen, waves()]).toEqual([[2], 3]);
 });
 
 it('a busy event loop holds a wave only briefly, and none once it is idle again', async () => {

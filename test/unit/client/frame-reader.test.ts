@@ -17,7 +17,7 @@ function read(stream: Buffer, sizes: readonly number[], { frameBytesMax = 100_00
   const claimed: Buffer[] = [];
   const sink: FrameSink = {
     takeFrame: (bytes, _, at, end) => frames.push(readResponse(Buffer.from(bytes.subarray(at, end)), 0)) > 0,
-    framesAtOnce: (arrived) => (rests === undefined ? arrived : arrived >> 1),
+    framesAtOnce: (arrived) => (rests === undefined ? arrived : rests.length % 2 === 0 ? arrived >> 1 : 0),
     claimValue: (view) => {
       if (!isClaiming) return undefined;
       const header = Buffer.copyBytesFrom(new Uint8Array(view.buffer, view.byteOffset, view.byteLength));
