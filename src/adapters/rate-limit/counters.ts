@@ -24,17 +24,18 @@ export class Counters {
   }
 
   /** Counts a hit. If `penaltyOf` returns milliseconds for the new count, the window ends that long from now. */
-  add(key: string, windowMs: number, penaltyOf?: (current: number) => number | undefined): Promise<Hits> {
-    return this.#scope.runOn(keyOf(key), async (keys) => {
+  add(given: string, windowMs: number, penaltyOf?: (current: number) => number | undefined): Promise<Hits> {
+    const key = keyOf(given);
+    return this.#scope.runOn(key, async (keys) => {
       const options = { ttl: finiteTtl(windowMs), protect: this.#protect, local: true };
-      const { value, ttlMs } = await keys.incrementEntry(keyOf(key), 1, options);
+      const { value, ttlMs } = await keys.incrementEntry(key, 1, options);
       // A refund can take a counter below zero for a moment.
       const current = Math.max(value, 1);
       // A counter that somebody wrote without an expiry would lock its user out for good.
       const newMs = penaltyOf?.(current) ?? (Number.isFinite(ttlMs) ? undefined : windowMs);
       if (newMs === undefined) return { current, ttl: ttlMs };
       const ttl = finiteTtl(newMs);
-      await keys.touch(keyOf(key), ttl);
+      await keys.touch(key, ttl);
       return { current, ttl };
     });
   }

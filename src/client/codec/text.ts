@@ -60,9 +60,9 @@ export class TextCodec {
     this.#decoder = versions.deno === undefined ? undefined : new TextDecoder('utf-8', { ignoreBOM: true });
   }
 
-  /** The text in the bytes [from, to). Hot path: a short text allocates only its string. */
+  /** The text in the bytes [from, to). Hot path: a short text allocates only its string, and looks up no encoding. */
   decode(bytes: Buffer, from: number, to: number): string {
-    if (to - from < LONG_BYTES_MIN) return to === from ? '' : bytes.toString('utf8', from, to);
+    if (to - from < LONG_BYTES_MIN) return to === from ? '' : bytes.toString(undefined, from, to);
     if (this.#decoder !== undefined) return this.#decoder.decode(bytes.subarray(from, to));
     if (!this.#decodesSlowly) return bytes.toString('utf8', from, to);
     return to - from > PIECE_LENGTH_MAX ? this.#decodePieces(bytes, from, to) : this.#decodePiece(bytes, from, to);

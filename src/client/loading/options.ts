@@ -147,7 +147,7 @@ export const loadingSettingsOf = (options: LoadingOptions) => ({
 export function checkLoad(load: unknown, options: GetOrSetManyOptions, settings: LoadSettings, names: object): number {
   if (typeof load !== 'function') throw wrongArgument('getOrSet needs a function that loads');
   const deadlineMs = deadlineOf(options, settings.deadlineMs, names);
-  levelOf('onCacheError', options.onCacheError ?? 'load', FALLBACKS);
+  if (options.onCacheError != null) levelOf('onCacheError', options.onCacheError, FALLBACKS);
   const { ttl } = options;
   const staleMs = staleMsOf(options);
   const isLasting = typeof ttl !== 'function' && fixedTtlMsOf(ttl, settings) === 0;
@@ -155,7 +155,7 @@ export function checkLoad(load: unknown, options: GetOrSetManyOptions, settings:
     if (options.protect) deprecate('HENGE_PROTECTED_FOR_EVER', 'protect for ever', explainEndlessProtection);
   } else if (isLasting && staleMs > 0) throw wrongArgument('staleWhileRevalidate and staleIfError need a ttl');
   parseProtect(options.protect, !isLasting);
-  loadDeadlineMsOf(options, settings);
+  if (options.loadDeadlineMs !== undefined) loadDeadlineMsOf(options, settings);
   const { staleIfSlow, validate, jitter, refresh } = options;
   if (staleIfSlow !== undefined && slowMsOf(options) < Infinity && fallbackMsOf(options) === 0)
     throw wrongArgument('staleIfSlow needs staleIfError, which keeps the stale value');
@@ -172,12 +172,12 @@ const explainEndlessProtection = (): string =>
   'are deleted. Give a limited time.';
 
 /** How long after its `ttl` a stale value is returned during a refresh. */
-export const revalidateMsOf = (options: GetOrSetManyOptions): number =>
-  durationMsOf(options.staleWhileRevalidate ?? 0, 'staleWhileRevalidate');
+export const revalidateMsOf = ({ staleWhileRevalidate }: GetOrSetManyOptions): number =>
+  staleWhileRevalidate == null ? 0 : durationMsOf(staleWhileRevalidate, 'staleWhileRevalidate');
 
 /** How long after its `ttl` a stale value is returned if the loader fails. */
-export const fallbackMsOf = (options: GetOrSetManyOptions): number =>
-  durationMsOf(options.staleIfError ?? 0, 'staleIfError');
+export const fallbackMsOf = ({ staleIfError }: GetOrSetManyOptions): number =>
+  staleIfError == null ? 0 : durationMsOf(staleIfError, 'staleIfError');
 
 /** How long a caller with such a value waits for the loader. */
 export function slowMsOf({ staleIfSlow = Infinity }: GetOrSetManyOptions): number {

@@ -40,7 +40,8 @@ export function supersede(base: FillBase, loaded: Loaded): Promise<boolean> | bo
   const ttlMs = jitter ? Math.ceil(freshMs * (1 - jitter * base.router.random())) : freshMs;
   const ttl = itemTtlMsOf(task.options, ttlMs);
   const freshUntil = ttl === ttlMs ? undefined : Date.now() + ttlMs;
-  const [ifVersion, ack] = [tokenOf(lease), ackOf(loaded)];
+  const ifVersion = tokenOf(lease);
+  const ack = ackOf(loaded);
   const write = ifVersion
     ? { ifVersion, ttl, protect, ack, deadlineMs }
     : { ifAbsent: true, ttl, protect, ack, deadlineMs };

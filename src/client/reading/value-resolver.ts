@@ -155,7 +155,8 @@ export class ValueResolver implements Decoder {
     }
     const { given } = reading;
     const { scopeBytes, moment, tags, encoding } = readEnvelope(found.bytes, (known ?? given)?.tags);
-    if (given !== undefined && scopeBytes !== Buffer.byteLength(given.scope)) return this.#invalid(found, reading);
+    if (given !== undefined && scopeBytes !== (given.scope.length && Buffer.byteLength(given.scope)))
+      return this.#invalid(found, reading);
     const tagging = { scope: given?.scope ?? scopeOf(reading.key, scopeBytes), moment, tags };
     const { bytes, version, ttlMs, isDegraded } = found;
     const from = envelopeBytesOf(bytes);

@@ -70,7 +70,8 @@ export class Requests {
   /** Begins a request. Hot path: fields of one object are set. */
   #begin(opcode: number, key: Key, options: CallOptions | undefined, names?: object): Draft {
     checkKey(key);
-    if (++this.#draftUses === DRAFT_USES_MAX) [this.#draft, this.#draftUses] = [new Draft(), 0];
+    this.#draftUses = (this.#draftUses + 1) % DRAFT_USES_MAX;
+    if (this.#draftUses === 0) this.#draft = new Draft();
     const draft = this.#draft;
     draft.opcode = opcode;
     draft.key = this.#prefix === '' ? key : joinKeys(this.#prefix, key);

@@ -33,6 +33,14 @@ export class Shape {
     this.#usesLeft = definition === undefined ? Number.POSITIVE_INFINITY : USES_BEFORE_CODE;
   }
 
+  /** Where this shape's definition ends, if bytes [from, to) begin with it; otherwise 0. */
+  endOfDefinition(bytes: Buffer, from: number, to: number): number {
+    const { definition } = this;
+    if (definition === undefined || definition.length > to - from) return 0;
+    for (let at = 0; at < definition.length; at++) if (bytes[from + at] !== definition[at]) return 0;
+    return from + definition.length;
+  }
+
   #makeByLoop(source: Source): object {
     if (--this.#usesLeft === 0 && Shape.#mayGenerate) this.#generate();
     const object: Record<string, unknown> = {};
@@ -58,10 +66,7 @@ export class ShapeCache {
   /** The shape whose definition is in bytes [from, to). */
   find(bytes: Buffer, from: number, to: number): Shape | undefined {
     const shape = this.#byHash.get(hashOf(bytes, from, to));
-    const definition = shape?.definition;
-    if (definition?.length !== to - from) return undefined;
-    for (let at = from; at < to; at++) if (bytes[at] !== definition[at - from]) return undefined;
-    return shape;
+    return shape?.endOfDefinition(bytes, from, to) === to ? shape : undefined;
   }
 
   add(keys: readonly string[], definition: Buffer): Shape {

@@ -21,6 +21,8 @@ class Reader {
   #itemsLeft = 0;
   readonly #cache = new ShapeCache();
   #shapes: (Shape | undefined)[] = [];
+  /** The last shape with each id. Values that are read in a row tend to have the same ones. */
+  readonly #recent: (Shape | undefined)[] = [];
   /** The end of the current bundle; 0 if there is none. */
   #bundleEnd = 0;
   #ascii = '';
@@ -173,6 +175,16 @@ class Reader {
 
   /** Reads a record that defines its shape. */
   #define(id: number): object {
+    const recent = this.#recent[id];
+    const end = recent?.endOfDefinition(this.#bytes, this.#at, this.#end);
+    if (end) this.#at = end;
+    const shape = end ? (recent as Shape) : this.#readShape();
+    if (shape.definition !== undefined) this.#recent[id] = shape;
+    this.#shapes[id] = shape;
+    return shape.make(this);
+  }
+
+  #readShape(): Shape {
     const from = this.#at;
     const isInline = this.#skipInlineKeys();
     let shape = isInline ? this.#cache.find(this.#bytes, from, this.#at) : undefined;
@@ -182,8 +194,7 @@ class Reader {
       if (!Array.isArray(keys)) throw new TypeError('a record has no keys');
       shape = isInline ? this.#cache.add(keys, this.#bytes.subarray(from, this.#at)) : new Shape(keys);
     }
-    this.#shapes[id] = shape;
-    return shape.make(this);
+    return shape;
   }
 
   /** Skips an array of strings. False: it holds something else, such as strings of a bundle. */
