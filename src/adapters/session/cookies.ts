@@ -26,11 +26,13 @@ export function cookieOf(session: object | undefined): Cookie | undefined {
   return typeof cookie?.toJSON === 'function' ? cookie.toJSON() : (cookie ?? undefined);
 }
 
+const dateOf = (given: unknown): Date => (given instanceof Date ? given : new Date(given as Date));
+
 /** When the cookie expires, by `Date.now`. Undefined: it has no expiry. */
 export function expiryOf(cookie: Cookie | undefined): number | undefined {
   const expires = cookie?.expires;
   if (!expires) return undefined;
-  const expiresAt = typeof expires === 'string' ? Date.parse(expires) : new Date(expires as Date).getTime();
+  const expiresAt = typeof expires === 'string' ? Date.parse(expires) : dateOf(expires).getTime();
   return Number.isNaN(expiresAt) ? undefined : expiresAt;
 }
 
@@ -83,5 +85,5 @@ export function hasData(session: object): boolean {
 
 /** What `regenerate` of @fastify/session 11.2 changes instead of the id. Undefined for any other session. */
 export function generationOf(session: object): unknown {
-  return Reflect.get(session, FASTIFY_METADATA)?.generation;
+  return (session as Record<string, { generation?: unknown } | undefined>)[FASTIFY_METADATA]?.generation;
 }

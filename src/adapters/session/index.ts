@@ -8,6 +8,7 @@ import { BOOLEAN, checkSettings, milliseconds, NAME, refuseScope } from '../base
 import { checkVersion } from '../base/versions.js';
 import { Warnings } from '../base/warnings.js';
 import { areAlike, cookieOf, expiryOf, generationOf, hasData, type SessionData } from './cookies.js';
+import { formatDate } from './dates.js';
 import { Emitter } from './emitter.js';
 import { type ExpressRequest, ExpressSessions, type Generate } from './express.js';
 import { hiddenField } from './hidden-field.js';
@@ -251,7 +252,7 @@ export class HengeSessionStore extends Emitter {
   }
 
   #jsonOf(session: object): string {
-    if (!isOfFastify(session)) return JSON.stringify(session);
+    if (!isOfFastify(session)) return JSON.stringify(withPlainCookie(session));
     if (!this.#hasMetFastify) checkVersion(this.#warnings, FASTIFY_SESSION);
     this.#hasMetFastify = true;
     return JSON.stringify(withoutOriginalExpires(session));
@@ -286,6 +287,13 @@ function report<T>(callback: SessionCallback<T> | undefined, result: Promise<T>)
 }
 
 const isOfFastify = (session: object): boolean => 'encryptedSessionId' in session;
+
+/** Gives the same JSON in less time, since V8 then calls no `toJSON`. */
+function withPlainCookie(session: object): object {
+  const cookie = cookieOf(session);
+  if (!(cookie?.expires instanceof Date) || 'toJSON' in session) return session;
+  return { ...session, cookie: { ...cookie, expires: formatDate(cookie.expires.getTime()) } };
+}
 
 function withoutCookie(session: object): string {
   return JSON.stringify({ ...session, cookie: undefined });
