@@ -81,6 +81,7 @@ export const TIERS = {
       '--overload --seeds 8',
       '--loads --seeds 6',
       '--order --start 12 --seeds 7',
+      '--busy --order --seeds 3',
     ),
   },
   core: {
@@ -116,6 +117,9 @@ export const TIERS = {
       '--regions --seeds 68',
       '--restarts --start 841 --seeds 200',
       '--loads --start 7 --seeds 60',
+      '--busy --start 1000 --seeds 40',
+      '--busy --order --start 4 --seeds 20',
+      '--busy --overload --seeds 8',
     ),
   },
 };

@@ -31,6 +31,7 @@ npm run simulate -- --overload ...          seeds whose clients offer more than 
 npm run simulate -- --order ...             only seeds whose clients do not await their calls
 npm run simulate -- --awaited ...           the seeds of --order with each call awaited, to test their checker
 npm run simulate -- --forwarding ...        only seeds with forwarding and Redis clients: every fifth
+npm run simulate -- --busy ...              seeds of any subject, with the applications' event loops busy
 npm run simulate -- --scenes [PART]         the scenes (scenes.ts), all or those with PART in their names
 npm run simulate -- --mutants [NAME,...]    the planted bugs, all or those named, and what catches each
 
@@ -142,6 +143,7 @@ const { values, positionals } = parseCommandLine(USAGE, {
   order: { type: 'boolean', default: false },
   awaited: { type: 'boolean', default: false },
   forwarding: { type: 'boolean', default: false },
+  busy: { type: 'boolean', default: false },
   mutants: { type: 'boolean', default: false },
   jobs: { type: 'string', default: String(availableParallelism()) },
 });
@@ -149,6 +151,7 @@ const kind =
   (['regions', 'tags', 'loads', 'restarts', 'returns', 'slow', 'overload', 'awaited', 'order'] as const).find(
     (name) => values[name],
   ) ?? 'usual';
+const isBusy = values.busy;
 process.exitCode = (await main()) ? 0 : 1;
 
 async function main(): Promise<boolean> {
@@ -209,13 +212,13 @@ function wordsFor(task: { readonly seed: number } | { readonly scene: string }):
 }
 
 function kindWord(): string {
-  return kind === 'usual' ? '' : `--${kind} `;
+  return (isBusy ? '--busy ' : '') + (kind === 'usual' ? '' : `--${kind} `);
 }
 
 /** Runs some seeds again in new processes, and reports those whose events differ. */
 async function differencesOf(hashes: ReadonlyMap<number, string | undefined>, jobs: number): Promise<string[]> {
   const differences: string[] = [];
-  const tasks = REPLAYED.filter((seed) => hashes.has(seed)).map((seed): Task => ({ seed, notes: 0, kind }));
+  const tasks = REPLAYED.filter((seed) => hashes.has(seed)).map((seed): Task => ({ seed, notes: 0, kind, isBusy }));
   await runAll(tasks, jobs, (task, { traceHash }) => {
     if (!('seed' in task) || hashes.get(task.seed) === traceHash) return;
     differences.push(`seed ${task.seed} ran differently in another process`);
@@ -228,6 +231,7 @@ function tasksWanted(): Task[] {
   if (values.scenes) return sceneTasks(positionals[0]);
   const isChosen =
     kind !== 'usual' ||
+    isBusy ||
     values.forwarding ||
     [values.seeds, values.start, values.fresh].some((value) => value !== undefined);
   return isChosen ? seedTasks() : [...sceneTasks(), ...seedTasks()];
@@ -249,7 +253,7 @@ function seedTasks(): Task[] {
   const words = `${kindWord()}${values.forwarding ? '--forwarding ' : ''}--start ${start} --seeds ${seeds}`;
   if (isFresh) console.log(`seeds ${start} to ${start + step * (seeds - 1)}: npm run simulate -- ${words}`);
   const notes = seeds === 1 ? NOTES_SHOWN : 0;
-  return Array.from({ length: seeds }, (_, index) => ({ seed: start + step * index, notes, kind }));
+  return Array.from({ length: seeds }, (_, index) => ({ seed: start + step * index, notes, kind, isBusy }));
 }
 
 function mutationTasks(names: string | undefined): Task[] {

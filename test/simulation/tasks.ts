@@ -21,6 +21,7 @@ import { type RunResult, simulate } from './run.js';
 import { SCENES } from './scenes.js';
 import { plotOf } from './slow/plots.js';
 import { simulateSlow } from './slow/run.js';
+import { withBusyLoops } from './world/application.js';
 import { MUTATIONS, type Mutation } from './world/mutations.js';
 import {
   isOrderSeed,
@@ -35,6 +36,7 @@ import {
 export interface SeedTask {
   readonly seed: number;
   readonly notes: number;
+  readonly isBusy: boolean;
   readonly kind:
     | 'usual'
     | 'tags'
@@ -95,8 +97,9 @@ function simulateSeed(seed: number, kind: SeedTask['kind']): Promise<RunResult> 
   return simulate(kind === 'tags' ? tagWorldOf(seed) : perhapsWithTwoNodes(seedWorldOf(seed)));
 }
 
-async function runSeed({ seed, notes: notesShown, kind }: SeedTask): Promise<Verdict> {
-  const { problems, notes, faults, reached: states, traceHash, counts, excused } = await simulateSeed(seed, kind);
+async function runSeed({ seed, notes: notesShown, kind, isBusy }: SeedTask): Promise<Verdict> {
+  const run = isBusy ? withBusyLoops(() => simulateSeed(seed, kind)) : simulateSeed(seed, kind);
+  const { problems, notes, faults, reached: states, traceHash, counts, excused } = await run;
   const reached = [...states];
   const known = KNOWN.find((one) => one.seed === seed && kind === 'usual');
   if (known !== undefined) {

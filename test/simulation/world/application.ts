@@ -113,6 +113,25 @@ export function replaceTimers(schedule: Schedule): () => void {
   };
 }
 
+/** An event loop rests at the end of each period, so clients also begin and cease to hold their waves. */
+const BUSY_PERIOD_MS = 500;
+const IDLE_MS = 50;
+
+/** Runs a world whose applications report a busy event loop. */
+export async function withBusyLoops<T>(run: () => Promise<T>): Promise<T> {
+  const { activeMs } = eventLoop;
+  const workMs = BUSY_PERIOD_MS - IDLE_MS;
+  eventLoop.activeMs = () => {
+    const nowMs = performance.now();
+    return Math.floor(nowMs / BUSY_PERIOD_MS) * workMs + Math.min(nowMs % BUSY_PERIOD_MS, workMs);
+  };
+  try {
+    return await run();
+  } finally {
+    eventLoop.activeMs = activeMs;
+  }
+}
+
 /** What Node's setTimeout returns, as far as the client uses it. */
 class Timer {
   readonly #application: Application;
