@@ -23,7 +23,7 @@ const DRIFT_MS_MAX = 1_000;
 /** The cookie's fields as they are stored. The frameworks' objects hide some of them behind `toJSON`. */
 export function cookieOf(session: object | undefined): Cookie | undefined {
   const cookie = (session as SessionData | undefined)?.cookie;
-  return typeof cookie?.toJSON === 'function' ? cookie.toJSON() : (cookie ?? undefined);
+  return typeof cookie?.toJSON === 'function' ? cookie.toJSON('cookie') : (cookie ?? undefined);
 }
 
 const dateOf = (given: unknown): Date => (given instanceof Date ? given : new Date(given as Date));

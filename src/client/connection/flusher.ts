@@ -16,6 +16,7 @@
 
 import type { Deadlines } from '../base/deadlines.js';
 import { clearTimeout, eventLoop, keepTickShape, setTimeout } from '../base/timers.js';
+import { cancelFlushAtExit, flushAtExit } from './exit-flushes.js';
 import { LoopLoad } from './loop-load.js';
 
 /** A pipeline, as the flusher sees it. */
@@ -106,6 +107,7 @@ export class Flusher {
     const overlaps = this.#awaited.length > 0 || this.#dueAt !== undefined;
     this.#load.tick(overlaps && this.#due.length > 1, nowMs);
     this.#dueAt ??= nowMs;
+    if (this.#load.isBusy && this.#due.length > 0) flushAtExit(this.#endHold);
     if (isUrgent || (this.#awaited.length === 0 && !this.#load.isBusy)) this.#flushUnlessAsleep(nowMs);
     else this.#awaitIteration();
   };
@@ -173,6 +175,7 @@ export class Flusher {
 
   #flush(nowMs: number): void {
     if (this.#hold !== undefined) clearTimeout(this.#hold);
+    cancelFlushAtExit(this.#endHold);
     const wave = this.#due;
     this.#due = [];
     this.#hold = this.#first = this.#dueAt = undefined;

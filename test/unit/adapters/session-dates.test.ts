@@ -14,6 +14,7 @@ it('writes every time as a Date does in JSON', () => {
 it.for([
   { user: 'ada', cookie: Object.assign(new Cookie(), { maxAge: 60_000, sameSite: 'lax' }), seen: new Date(0) },
   { cookie: new Cookie() },
+  { cookie: { toJSON: (key: string) => ({ key, expires: new Date(2 ** 42) }) } },
   { cookie: { expires: new Date(Number.NaN) } },
   { cookie: { expires: new Date(2 ** 42) }, secret: 1, toJSON: () => ({ user: 'ada' }) },
 ])('a session is stored as JSON.stringify writes it: %#', async (session) => {

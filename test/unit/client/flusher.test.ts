@@ -147,3 +147,9 @@ it.for([
 ] as const)('%s does not wait for the wave in flight', async ([, share, nodes, last]) => {
   expect((await whileBusy(share, nodes, last)).waves()).toBe(2);
 });
+
+it('a wave that a busy event loop holds is written if the process exits', async () => {
+  const { waves } = await whileBusy(0.9);
+  for (const listener of process.listeners('exit')) if (listener.name === 'flushAll') listener(0);
+  expect(waves()).toBe(2);
+});
