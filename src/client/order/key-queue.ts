@@ -317,7 +317,7 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
     // It leaves this queue here, so a later clear would overtake it in its bulk call's window.
     read.draft.bulk = undefined;
     const result = (async () => this.#read(this.shorten(read), read.ahead))();
-    read.resolve(held === undefined ? result : result.catch((error) => held.fallBack(error)));
+    read.resolve(held === undefined ? result : held.endWith(result));
   }
 
   /** Serves a read before its turn, if it need not wait for that. */

@@ -9,12 +9,12 @@
  *   they wait for a failover, or take long    it passes them, as a degraded read
  */
 
-import { Opcode, Purpose, RequestFlag } from '../../protocol/index.js';
+import { Opcode, Purpose, RequestFlag, type Version } from '../../protocol/index.js';
 import { resolveLater } from '../base/clock.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { type Call, copyOfDraft, Draft, Mark, ReadFlag, ResultKind } from '../calls/call.js';
-import { asDegraded, missOf } from '../calls/response.js';
+import { asDegraded, type Lease, missOf, tokenOf } from '../calls/response.js';
 import { hasWrapper } from '../codec/codec.js';
 import { DETOUR_RESERVE_MS } from '../routing/detours.js';
 import type { RequestRouter } from '../routing/request-router.js';
@@ -148,6 +148,8 @@ function forLeader(draft: Draft): Draft {
 export class HeldRead {
   /** Lacks only writes that were unfinished after half of the deadline. */
   #reserve: Attempt | undefined;
+  /** The token of the last fill lease that one of its requests was granted. */
+  #granted: Version | undefined;
 
   constructor(
     private readonly queue: ReadQueue,
@@ -155,6 +157,7 @@ export class HeldRead {
     private attempt?: Attempt,
   ) {
     forLeader(read.draft).bulk = undefined;
+    if (attempt !== undefined) this.#watch(attempt.response);
   }
 
   /** Undefined: the read waits on. */
@@ -164,13 +167,13 @@ export class HeldRead {
     const step = nextStepOf(read, queue, router.now);
     if (step === 'wait') return undefined;
     if (step === 'miss') return resolveLater(missOf(read.draft.resultKind));
-    if (step !== 'prepare') return this.#ask(step === 'pass').catch((error) => this.fallBack(error));
+    if (step !== 'prepare') return this.endWith(this.#ask(step === 'pass'));
     try {
       this.#reserve ??= this.#current();
     } catch (error) {
       return Promise.reject(error);
     }
-    return router.isOverdue(queue.deadlineOf(read)) ? this.fallBack(queue.lateError(read.draft)) : undefined;
+    return router.isOverdue(queue.deadlineOf(read)) ? this.#fallBack(queue.lateError(read.draft)) : undefined;
   }
 
   async #ask(isPassing: boolean): Promise<unknown> {
@@ -192,14 +195,34 @@ export class HeldRead {
     const { router, effects } = queue;
     if (this.attempt?.effects === effects || this.attempt?.lateEffects === queue.lateEffects) return this.attempt;
     const response = router.issue(queue.shorten({ ...read, draft: copyOfDraft(read.draft) }));
-    // A later request may replace it.
-    response.catch(() => undefined);
+    this.#watch(response);
     read.draft.encoding = Purpose.OWN;
     this.attempt = { response, call: router.sharedReads.last, effects };
     return this.attempt;
   }
 
-  fallBack(error: unknown): Promise<unknown> {
+  /** A later request may replace this one. */
+  #watch(response: Promise<unknown>): void {
+    const note = (result: unknown): void => {
+      if (this.#isLease(result) && !result.isTaken) this.#granted = tokenOf(result) ?? this.#granted;
+    };
+    response.then(note, () => undefined);
+  }
+
+  /** The result of its last request. To that one, a lease that an earlier one was granted looks like another's. */
+  endWith(response: Promise<unknown>): Promise<unknown> {
+    const withOwnLease = (result: unknown): unknown =>
+      this.#granted !== undefined && this.#isLease(result) && tokenOf(result) === this.#granted
+        ? { ...result, isTaken: false }
+        : result;
+    return response.then(withOwnLease, (error) => this.#fallBack(error));
+  }
+
+  #isLease(result: unknown): result is Lease {
+    return (this.read.draft.flags & LEASE) !== 0 && (result as Partial<Lease> | undefined)?.isTaken !== undefined;
+  }
+
+  #fallBack(error: unknown): Promise<unknown> {
     const isLate = error instanceof HengeError && error.retryable && isOrdinaryRead(this.read.draft);
     return isLate && this.#reserve !== undefined ? this.#degraded(this.#reserve) : Promise.reject(error);
   }
