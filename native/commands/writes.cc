@@ -66,6 +66,14 @@ void assertMayWrite(const Slot& slot, const Version& version, const Version& bas
   assert((isAbove || mayLose) && "rule 1: a write is stamped above the last one");
 }
 
+// The item that a condition names has expired here, so it ends on all copies. `henge import` would take a tombstone for
+// an app's delete, and not copy the key again.
+bool expectsExpiredItem(Store& store, const Index& index, const Operation& operation) {
+  if ((operation.flags & protocol::RequestFlag::IF_VERSION) == 0) return false;
+  return store.versionOfGone(index, operation) == operation.ifVersion &&
+         store.side().removals().find(store.side().idOf(operation.hash)).cause == Cause::EXPIRED;
+}
+
 }  // namespace
 
 Writes::Writes(Store& store, ReplicaLinks& links, const Admission& admission, FillLeases& leases)
@@ -172,7 +180,7 @@ OperationResult Writes::write(const Operation& operation, uint32_t bytesGuess, b
 bool Writes::endEvicted(Index* index, const Operation& operation, const Verdict& verdict) {
   const bool onlyCreates = (operation.flags & protocol::RequestFlag::IF_VERSION) != 0 && isBlank(operation.ifVersion);
   if (!isWrite(operation.opcode) || onlyCreates || verdict.kind == Verdict::Kind::UNCACHED) return true;
-  if (!store_.mayHaveEvicted(*index, operation)) return true;
+  if (!store_.mayHaveEvicted(*index, operation) || expectsExpiredItem(store_, *index, operation)) return true;
   const KeyPlace place{operation.hash, operation.slot};
   const Entry entry = store_.findRemains(*index, operation);
   Draft draft;
