@@ -83,6 +83,7 @@ import { WRITE_CHECK_LOOK_MS, WriteCheck } from '../registry/write-check.js';
 import { SteadyLinks } from '../telemetry/link-figures.js';
 import type { Metrics, NodeFigures } from '../telemetry/metrics.js';
 import { UnderReplication } from '../telemetry/under-replication.js';
+import { DiskGate } from './disk-gate.js';
 import { clusterFacts, expiriesOf, Health, hasPeers } from './health-monitor.js';
 import { OverloadMonitor } from './overload-monitor.js';
 import { type DaemonParts, type Face, openParts } from './startup.js';
@@ -482,11 +483,15 @@ export class Daemon implements NodeState {
       this.#stalls.look(this.#adopted, this.#plane.alive.values(), performance.now());
       this.#lookAtValues();
     });
+    const { tlsCert, tlsKey, tlsCa, users, secretFile, quotaFile } = config;
+    const disks = new DiskGate([tlsCert, tlsKey, tlsCa, users, secretFile, quotaFile]);
     this.#registryBeat = new Beat(WRITE_CHECK_LOOK_MS, () => {
       void this.#writeCheck.look(this.#plane.member.hasLease);
       void this.#losses.flush();
-      void this.#restartCheck.look();
-      void this.#quotas.followFile();
+      void disks.pass(() => {
+        void this.#restartCheck.look();
+        void this.#quotas.followFile();
+      });
       void this.#renewalCheck?.look(
         [...this.#plane.records.memberRecords.values()].filter(({ name }) => this.#plane.alive.has(name)),
       );
