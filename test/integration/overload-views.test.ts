@@ -79,7 +79,7 @@ describe('an overload', { timeout: 240_000 }, () => {
     await expect
       .poll(() => overloadOf(cluster), PATIENTLY)
       .toMatchObject({
-        text: expect.stringContaining('replication from a to b'),
+        text: expect.stringContaining('replication from a (to b)'),
         cause: expect.stringContaining('job at'),
       });
   });
