@@ -62,7 +62,7 @@ test('a cluster without faults passes, and has no more keys than before', {
 }, async () => {
   await using cluster = await TestCluster.start('abc', '--rf=2', '--workers=1');
   const henge = commandFor(cluster.seeds.join(','));
-  const outcome = await henge('verify', '--json', '--keys=200', '--rate=500', '--duration=2s', '--allow=slow');
+  const outcome = await henge('verify', '--json', '--keys=200', '--rate=500', '--duration=5s', '--allow=slow');
   const result = resultOf(outcome);
   expect(result).toMatchObject({ lost: 0, stale: 0, foreign: 0, failed: 0, evicted: 0, unread: 0, verdict: 'passed' });
   expect(outcome).toMatchObject({ status: 0, stderr: '' });
