@@ -25,6 +25,8 @@ constexpr size_t HELD_VALUE_BYTES_MAX = 1'024;
 constexpr uint64_t LOOK_MS = 20;
 // So few bytes did not cause the queue: other workers, reads or other processes fill the link.
 constexpr size_t HARMLESS_BYTES = 4 * 1024;
+// A delete needs no turn of its own if its connection's writes on the link are so many times as large on average.
+constexpr size_t DELETE_FACTOR = 16;
 // A copy that stands still slows nobody. Retransmissions on a full link cause shorter silences.
 constexpr uint64_t SILENT_MS = 1'500;
 // Time to find a slow node, to demote it and to bypass it.
@@ -65,6 +67,7 @@ int Throttle::charge(const Asker& asker, uint16_t slot, const Written& written, 
     overrun->credit.requests -= 2;
     overrun->credit.bytes -= int64_t{2} * frame.bytes;
     writer.bytes += frame.bytes;
+    writer.writes++;
     // At least half of the mean, so the others have less than half of the link.
     writer.isHeavy = 2 * writer.bytes * overrun->writers.size() >= overrun->chargedBytes &&
                      overrun->chargedBytes > HARMLESS_BYTES;
@@ -120,11 +123,15 @@ bool Throttle::isFullFor(const Overrun& overrun, const Writer& writer) const {
          !copies_.links.canSend(static_cast<uint32_t>(link.handle()));
 }
 
-bool Throttle::pauses(int32_t connection) const {
+bool Throttle::pauses(int32_t connection, size_t deleteBytes) const {
   return std::any_of(overruns_.begin(), overruns_.end(), [&](const Overrun& overrun) {
     if (overrun.rule == 0) return false;
-    const auto writer = overrun.writers.find(connection);
-    return writer != overrun.writers.end() && writer->second.isHeavy && isFullFor(overrun, writer->second);
+    const auto found = overrun.writers.find(connection);
+    if (found == overrun.writers.end()) return false;
+    const Writer& writer = found->second;
+    const bool isSmall = deleteBytes > 0 && DELETE_FACTOR * deleteBytes * writer.writes <= writer.bytes;
+    if (isSmall && !isNearLimits(*overrun.link)) return false;
+    return writer.isHeavy && isFullFor(overrun, writer);
   });
 }
 
@@ -134,7 +141,9 @@ void Throttle::heard(Link& link, uint32_t id, Traffic acknowledged) {
   for (; !overrun->charges.empty() && isUpTo(overrun->charges.front().id, id); overrun->charges.pop_front()) {
     const Charge& charge = overrun->charges.front();
     overrun->chargedBytes -= charge.bytes;
-    if ((overrun->writers[charge.connection].bytes -= charge.bytes) == 0) overrun->writers.erase(charge.connection);
+    Writer& writer = overrun->writers[charge.connection];
+    writer.bytes -= charge.bytes;
+    if (--writer.writes == 0) overrun->writers.erase(charge.connection);
   }
   for (; !overrun->held.empty() && isUpTo(overrun->held.front().id, id); overrun->held.pop_front())
     respond_(overrun->held.front().pending);

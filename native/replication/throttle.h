@@ -53,8 +53,9 @@ class Throttle {
   int charge(const Asker& asker, uint16_t slot, const Written& written, uint64_t nowMs);
   // Holds the response to the last write that was charged. False: it must go at once.
   bool hold(int link, Pending pending, uint64_t nowMs);
-  // Whether the connection's next write must wait.
-  bool pauses(int32_t connection) const;
+  // Whether the connection's next write must wait. `deleteBytes`: its size if it is a delete. Other small requests may
+  // put a whole value on the link.
+  bool pauses(int32_t connection, size_t deleteBytes = 0) const;
 
   // The link has acknowledged these requests, up to the one with this id.
   void heard(Link& link, uint32_t id, Traffic acknowledged);
@@ -80,6 +81,7 @@ class Throttle {
   };
   struct Writer {
     size_t bytes = 0;
+    size_t writes = 0;
     // As of its last write:
     bool isHeavy = false;
     bool isHurried = false;  // it would miss its deadline if it waited for a burst

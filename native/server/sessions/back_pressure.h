@@ -43,8 +43,8 @@ class BackPressure {
     return found != pauses_.end() && !found->second.isOver;
   }
   // Called before a write runs. True: it must wait until the connection is resumed.
-  bool throttles(const Connection& connection) {
-    if (!leader_.throttle().isActive() || !leader_.throttle().pauses(connection.number)) return false;
+  bool throttles(const Connection& connection, size_t deleteBytes = 0) {
+    if (!leader_.throttle().isActive() || !leader_.throttle().pauses(connection.number, deleteBytes)) return false;
     if (std::find(throttled_.begin(), throttled_.end(), connection.number) == throttled_.end())
       throttled_.push_back(connection.number);
     return true;

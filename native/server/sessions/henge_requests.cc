@@ -142,7 +142,9 @@ std::optional<Status> HengeRequests::runOperation(size_t index) {
     respond(request, *refusal);
     return refusal;
   }
-  if (executor_.leader().throttle().isActive() && isWrite(operation.opcode) && isThrottled()) return Status::BUSY;
+  if (executor_.leader().throttle().isActive() && isWrite(operation.opcode) &&
+      isThrottled(operation.opcode == Opcode::DELETE ? request.frameBytes : 0))
+    return Status::BUSY;
   const uint64_t waitMs = Leader::waitMsFor(request.deadlineMs);
   const Timed timed = traitsOf(operation.opcode).timed;
   const Asker asker{&outboxes_, 0, slice_.connection->number, request.id, slice_.nowMs + waitMs, slice_.beganNs, timed};
@@ -176,8 +178,8 @@ std::optional<Status> HengeRequests::runOperation(size_t index) {
 }
 
 // True: the time slice ends before this request.
-bool HengeRequests::isThrottled() {
-  if (slice_.connection->isRefusing() || !backPressure_.throttles(*slice_.connection)) return false;
+bool HengeRequests::isThrottled(size_t deleteBytes) {
+  if (slice_.connection->isRefusing() || !backPressure_.throttles(*slice_.connection, deleteBytes)) return false;
   slice_.flags |= OutputFlag::WAIT;
   return true;
 }

@@ -65,7 +65,7 @@ class HengeRequests {
   uint64_t tookNs(size_t index) const;
   bool runPeers(size_t index);
   bool runOther(size_t index, const Sentence& sentence);
-  bool isThrottled();
+  bool isThrottled(size_t deleteBytes = 0);
   bool mayForward();
   bool forward(size_t index);
   void runTasks(const Request& request, std::string_view batch);
