@@ -55,6 +55,8 @@ export interface ConnectionCounts {
   /** Clients that have subscribed to channels, and feeds on which other workers get messages. */
   readonly subscribers: number;
   readonly sinks: number;
+  /** Subscribers that go to another node when this one is about to stop: all but Redis clients. */
+  readonly movableSubscribers: number;
   /** Messages from publishers; to subscribers, counted for each subscription; and gaps that subscribers had. */
   readonly published: number;
   readonly delivered: number;

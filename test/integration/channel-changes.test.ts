@@ -1,5 +1,6 @@
 /** Channels while nodes come and go: planned changes lose nothing, and all others are reported. */
 // @module-tag slow
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { henge } from '../../rig/command.js';
 import { FaultProxy } from '../../rig/network/index.js';
@@ -55,6 +56,49 @@ test('a join, a drain and a rolling restart lose no message', { timeout: 180_000
     const from = (who: number) => events.filter((event) => event.kind === 'message' && event.channel === `from:${who}`);
     expect(clients.map((_, who) => from(who))).toEqual(sent);
   }
+});
+
+test.for(['drained', 'stopped'])('a node that is %s serves a subscriber that is slow to move', async (how) => {
+  await using cluster = await TestCluster.startIn(ZONES, 'ab', '--workers=2');
+  await cluster.isInSync();
+  const [a, b] = [cluster.node('a'), cluster.node('b')];
+  using proxy = await FaultProxy.open(b.address);
+  const routeOf = (to: string) => (to === b.address ? proxy.address : to);
+  await using slow = clientOutside(routeOf, { seeds: a.address, zone: 'a', ...LONG_TIMEOUT });
+  await Promise.all([slow.stats('a'), slow.stats('b')]);
+  await using other = await clientAt(cluster, 'b');
+  const subscription = slow.subscribe('c');
+  await subscription.ready;
+  await expect.poll(() => a.metric('henge_subscribers'), { timeout: 10_000 }).toBe(1);
+  const heard = untilEnd(subscription);
+  const publisher = publishing(other, 'c');
+  const { connections } = proxy;
+  proxy.filter = ({ connection }) => (connection < connections ? 'pass' : 'hold');
+
+  if (how === 'stopped') a.signal('SIGTERM');
+  else expect(await henge(['drain', 'a', `--seeds=${b.address}`])).toMatchObject({ status: 0 });
+  await sleep(4_000);
+  proxy.filter = () => 'pass';
+  proxy.release();
+  await a.ended;
+
+  await expect.poll(() => b.metric('henge_subscribers'), { timeout: 10_000 }).toBe(1);
+  const sent = await publisher.stop();
+  await other.publish('c', 'end');
+  const events = await heard;
+  expect(events.filter(({ kind }) => kind === 'gap')).toEqual([]);
+  expect(events).toEqual(sent);
+});
+
+test('a node stops although a subscriber reaches no other node', async () => {
+  await using cluster = await TestCluster.startIn(ZONES, 'ab', '--shutdown-timeout=3s');
+  await cluster.isInSync();
+  const node = cluster.node('a');
+  await using client = await Henge.connect({ seeds: node.address, forward: 'always', ...LONG_TIMEOUT });
+  await client.subscribe('c').ready;
+  await expect.poll(() => node.metric('henge_subscribers'), { timeout: 10_000 }).toBe(1);
+  node.signal('SIGTERM');
+  expect(await node.ended).toBe(0);
 });
 
 test.for(['killed', 'frozen'])('a node that is %s gives a gap, and its clients go on at another', async (how) => {

@@ -36,6 +36,10 @@ bool Subscribers::hasRoomFor(const Topic* topic, TopicKind kind, std::string_vie
 
 void Subscribers::add(Connection& client, Audience& audience, Topic& topic, uint64_t version) {
   Subscriber& subscriber = subscribers_[client.number];
+  if (subscriber.topics.empty() && client.redis == nullptr) {
+    subscriber.canMove = true;
+    movable_++;
+  }
   subscriber.connection = client.number;
   subscriber.audience = &audience;
   if (!subscriber.topics.insert(&topic).second) return;
@@ -67,6 +71,7 @@ void Subscribers::remove(Connection& client, Topic& topic) {
   bytes_ -= addedBytesOf(topic);
   if (!subscriber.topics.empty()) return;
   if (subscriber.isOverflowing) subscriber.audience->reportGap(client);
+  if (subscriber.canMove) movable_--;
   subscribers_.erase(found);
 }
 

@@ -65,6 +65,7 @@ struct Subscriber {
   uint64_t confirmedVersion = 0;
   uint64_t lastMessage = 0;
   bool isOverflowing = false;
+  bool canMove = false;  // to another node, when this one is about to stop; a Redis client cannot
 
   bool hasConfirmed() const { return topics.size() > unconfirmed.size(); }
 };
@@ -99,6 +100,7 @@ class Subscribers {
   void tick();
 
   size_t count() const { return subscribers_.size(); }
+  size_t movable() const { return movable_; }
   uint64_t delivered() const { return delivered_; }
   uint64_t gaps() const { return gaps_; }
 
@@ -111,6 +113,7 @@ class Subscribers {
   std::unordered_map<int32_t, Subscriber> subscribers_;
   size_t heldBytesMax_ = SIZE_MAX;
   size_t bytes_ = 0;
+  size_t movable_ = 0;
   uint64_t messages_ = 0;
   uint64_t serial_ = 0;
   uint64_t delivered_ = 0;

@@ -60,6 +60,7 @@ struct ConnectionCounts {
   uint32_t redisClients = 0;  // part of `clients`
   uint32_t forwarders = 0;    // connections on which other nodes forward requests
   uint32_t subscribers = 0;   // of channels
+  uint32_t movableSubscribers = 0;
   uint32_t sinks = 0;         // feeds to other workers
   uint64_t published = 0;
   uint64_t delivered = 0;

@@ -143,6 +143,7 @@ ConnectionCounts Engine::counts() const {
   counts.watchers = static_cast<uint32_t>(session_.watchers().count() + session_.forwarder().watchers());
   const Channels& channels = session_.channels();
   counts.subscribers = static_cast<uint32_t>(channels.subscribers().count());
+  counts.movableSubscribers = static_cast<uint32_t>(channels.subscribers().movable());
   counts.sinks = static_cast<uint32_t>(channels.sinks());
   counts.published = channels.published();
   counts.delivered = channels.subscribers().delivered();

@@ -13,6 +13,8 @@ import type { RestartCheck } from './restart-check.js';
 
 /** The shortest time in the new epoch. Clients learn of it meanwhile, and so do nodes that cannot report. */
 const FAREWELL_MS = 1_000;
+/** With the default wait for clients, this stays within the 45 s that the systemd unit gives a stop. */
+const MOVE_MS_MAX = 10_000;
 const POLL_MS = 10;
 
 /** Resolves when the node may end, with or without other leaders for its slots. */
@@ -38,6 +40,15 @@ export async function rest(plane: ControlPlane, log: Logger, signal: AbortSignal
   await until(isInVain, POLL_MS, FAREWELL_MS);
   await waitFor(() => plane.isRelieved);
   if (!plane.isRelieved && !isInVain()) warn('not all nodes report that they took over; this node stops nevertheless');
+}
+
+/**
+ * Keeps a node that rests or has left running until its subscribers have moved, since they would miss messages
+ * (client/channels/listener.ts). All workers must wait together: each passes on messages for the others.
+ */
+export async function awaitMoves(plane: ControlPlane, isOver: () => boolean, timeoutMs: number): Promise<void> {
+  const doClientsMove = plane.self === undefined || plane.self.isResting === true;
+  if (doClientsMove) await until(() => isOver() || !plane.hasOthers, POLL_MS, Math.min(timeoutMs, MOVE_MS_MAX));
 }
 
 /**

@@ -64,7 +64,7 @@ import { daemonControlEnv } from '../membership/control-env.js';
 import { demotionOf, forgetFormerMembers } from '../membership/demotion.js';
 import { Leaving } from '../membership/drain.js';
 import { featuresOf, lackingMembers } from '../membership/feature-gate.js';
-import { rest, runStopCommand } from '../membership/graceful-stop.js';
+import { awaitMoves, rest, runStopCommand } from '../membership/graceful-stop.js';
 import { HeldValues } from '../membership/held-values.js';
 import { Balancer } from '../membership/leader-balancer.js';
 import { LeftBehind } from '../membership/left-behind.js';
@@ -393,7 +393,13 @@ export class Daemon implements NodeState {
       this.#leftBehind = new LeftBehind(this.parts.membership.self.number, this.#plane, this.#plane.member.copies);
     if (this.parts.config.drainOnStop) await this.#leave(signal);
     else if (this.topology.rf > 1) await rest(this.#plane, this.parts.log, signal, this.parts.config.farewell);
+    await this.awaitSubscribers(signal);
     this.#leftBehind?.endWait();
+  }
+
+  awaitSubscribers(signal?: AbortSignal): Promise<void> {
+    const isOver = (): boolean => signal?.aborted === true || this.#supervisor.report().movableSubscribers === 0;
+    return awaitMoves(this.#plane, isOver, this.parts.config.farewell);
   }
 
   async #leave(signal: AbortSignal): Promise<void> {

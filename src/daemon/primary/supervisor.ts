@@ -103,6 +103,7 @@ const NOTHING_OPEN = {
   forwarders: 0,
   watchers: 0,
   subscribers: 0,
+  movableSubscribers: 0,
   sinks: 0,
   unsentBytes: 0,
 };
