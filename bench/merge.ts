@@ -27,6 +27,20 @@ export function otherBuildsIn(report: Report): string[] {
 
 const partsIn = (command: string): string[] | undefined => /--only[ =](\S*[^\s,])/.exec(command)?.[1]?.split(',');
 
+/** The parts whose notes do not call them by their names. */
+const PART_OF_SUBJECT: Readonly<Record<string, string>> = {
+  'A slow node': 'slow',
+  Forwarding: 'forwarding',
+  Goodput: 'goodput',
+  'The hit ratio': 'hits',
+};
+
+/** The part that has no figures, or no reliable ones, according to this note. */
+function partMissedIn(note: string): string | undefined {
+  const [, name, subject = ''] = /^(?:The part "([^"]+)"|(.+?)) (?:failed|was not measured)/.exec(note) ?? [];
+  return name ?? PART_OF_SUBJECT[subject];
+}
+
 /** @throws ReportError if the two runs do not fit together */
 export async function mergeFiles(baseFile: string, laterFile: string): Promise<Report> {
   const [base, later] = [await readReport(baseFile), await readReport(laterFile)];
@@ -53,7 +67,7 @@ function merged(base: Report, later: Report): Report {
   const parts = partsIn(later.command);
   const isMadeUp = (note: string) => {
     if (later.cases.some((one) => isBottleneckOf(note, one))) return true;
-    const part = /^The part "([^"]+)" failed/.exec(note)?.[1];
+    const part = partMissedIn(note);
     return part !== undefined && (parts?.includes(part) ?? true);
   };
   // A note replaces one that begins with the same two sentences, whatever their numbers.

@@ -31,6 +31,21 @@ test('a part that was measured again replaces its figures alone, and names its c
   expect(renderSummary(report)).toContain('with some parts from a later run');
 });
 
+const GAPS = {
+  slow: 'A slow node was not measured reliably: the machine was busy.',
+  goodput: 'Goodput was not measured: it needs root.',
+  forwarding: 'Forwarding was not measured, since it needs redis-benchmark.',
+  hits: 'The hit ratio was not measured: counters do not fill a cache.',
+  'next-deployed': 'The part "next-deployed" was not measured: it needs root.',
+};
+
+test.each(Object.entries(GAPS))('only the later run says whether %s was measured', async (part, gap) => {
+  const base = { ...stored, notes: Object.values(GAPS) };
+  const later = { ...stored, command: `compare --only ${part}`, notes: [] };
+  expect((await merge(base, later)).notes?.slice(0, -1)).toEqual(base.notes.filter((note) => note !== gap));
+  expect((await merge(base, { ...later, notes: [gap] })).notes).toContain(gap);
+});
+
 test('a note replaces the one that begins with the same two sentences', async () => {
   const base = { ...stored, notes: ['Hosts. Cores. No cluster.', 'Hosts. Memory.'] };
   const { notes } = await merge(base, { ...stored, notes: ['Hosts. Cores. A cluster.'] });
