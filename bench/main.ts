@@ -26,7 +26,7 @@ npm run bench -- merge BASE.json PARTS.json [--html FILE] [--json FILE]
 npm run bench -- publish [RESULT.json]         generates docs/reference/performance.md and the README's figures
 npm run bench -- SUITE [--quick] [--html FILE] [--json FILE] [--traces DIR] [--kill] [--only PART|CASE] [--offline]
 
-compare runs the same workloads on Henge and its peers, in about 50 minutes.
+compare runs the same workloads on Henge and its peers, in about an hour.
   --quick     about 7 minutes: one preset, four of the calls, and none of the parts
               ${LONG_PARTS.join(', ')}
   --workload  ${PRESETS.join(', ')}, or a file (docs/reference/benchmarks.md); all presets by default

@@ -11,7 +11,7 @@ import { KEEP_ALIVE_MS, WebApp } from './web-app.js';
 export const VISITORS = 50;
 const MISS_SHARE = 0.1;
 const SIZES = {
-  full: { warmUpCalls: 5_000, roundMs: 300 },
+  full: { warmUpCalls: 15_000, roundMs: 300 },
   quick: { warmUpCalls: 4_000, roundMs: 150 },
   tiny: { warmUpCalls: 1, roundMs: 10 },
 };
@@ -20,7 +20,7 @@ const TIME_SHARES = { trickle: 0.5, bursts: 0.6 };
 
 export const expressApp: App = {
   name: 'express',
-  seconds: { full: { local: 50, deployed: 135 }, quick: { local: 25, deployed: 50 } },
+  seconds: { full: { local: 70, deployed: 400 }, quick: { local: 25, deployed: 50 } },
   packages: ['express', 'express-session', 'express-rate-limit', 'connect-redis', 'rate-limit-redis'],
   settings: {
     'Express app':
