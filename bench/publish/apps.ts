@@ -9,7 +9,7 @@ import {
 } from '../../src/bench/report/index.js';
 import { APP_PARTS } from '../compare/apps/index.js';
 import { blocks, introduced, table } from './markdown.js';
-import { clientCaveat, duelOf } from './summary.js';
+import { duelOf } from './summary.js';
 
 /** A user's workload may have the name of a part, but the ids of its cases end differently. */
 const APP_CASE = new RegExp(`^(${APP_PARTS.map(({ name }) => name).join('|')})(/[a-zA-Z]+)?/(rate|cpuPerCall|p50)$`);
@@ -44,7 +44,6 @@ function appTable(report: Report, findings: readonly Finding[]): string {
     const those = (metric: string): Finding[] => findings.filter((one) => one.case.metric === metric);
     return blocks(
       "A peer's cell has its figure with the best of the measured clients, and Henge's result against it.",
-      clientCaveat(report),
       ...metrics.map(([metric, title]) => sideBySide(report, those(metric), { title, peers })),
     );
   }

@@ -22,6 +22,8 @@ import { figureOf } from './summary.js';
 
 /** The note of compare/speed/results.ts on a rising load whose only failures are calls that were never sent. */
 const OVERLOAD = /^In "(.+)", (.+) failed ([\d,]+) of ([\d,]+) calls of the rising load \(NOT_STARTED\)\.$/;
+/** The note of compare/apps/bottleneck.ts. */
+const BOTTLENECK = /^In "(.+)", .+ core was the limit, .+ Busy time: (.+)\.$/;
 
 export function renderPage(report: Report): string {
   const { headline, warnings, losses, ties, wins, inconclusive, unjudged } = verdictOf(report);
@@ -41,6 +43,7 @@ export function renderPage(report: Report): string {
     '![The ratio of Henge to the best peer in each case; the tables below have the figures](performance.svg)',
     introduced('## Where Henge loses', findingTable(losses)),
     renderApps(report),
+    bottlenecks(report),
     introduced('## Where Henge wins', others(wins)),
     introduced('## No difference', others(ties)),
     introduced('## Inconclusive', others(inconclusive)),
@@ -122,12 +125,21 @@ function goodput(report: Report): string {
   );
 }
 
-function overloads({ notes = [] }: Report): string {
-  const rows = notes.map((note) => OVERLOAD.exec(note)?.slice(1)).filter((row) => row !== undefined);
+const rowsOf = ({ notes = [] }: Report, pattern: RegExp): string[][] =>
+  notes.map((note) => pattern.exec(note)?.slice(1)).filter((row) => row !== undefined);
+
+function bottlenecks(report: Report): string {
+  return introduced(
+    "For these sides the servers' or visitors' core was the limit, and not the app's. Compare their app CPU instead.",
+    table(['case', "busy time of that core against the app's"], rowsOf(report, BOTTLENECK)),
+  );
+}
+
+function overloads(report: Report): string {
   return introduced(
     'These contenders fell behind the offered load. The load generator limits the calls in flight, and some calls\n' +
       'were still waiting when their round ended. They never reached a server, and the latencies leave them out.',
-    table(['case', 'contender', 'calls not sent', 'calls due'], rows),
+    table(['case', 'contender', 'calls not sent', 'calls due'], rowsOf(report, OVERLOAD)),
   );
 }
 
@@ -135,7 +147,7 @@ function method(report: Report): string {
   // A build's commit follows its version in brackets, and means nothing to a reader.
   const versions = Object.entries(report.versions).map(([name, told]) => `${name} ${told.replace(/ \(.*\)$/, '')}`);
   // The page has no timelines.
-  const notes = (report.notes ?? []).filter((note) => !OVERLOAD.test(note) && note !== WORST);
+  const notes = (report.notes ?? []).filter((note) => !OVERLOAD.test(note) && !BOTTLENECK.test(note) && note !== WORST);
   const laterRuns = notes.filter((note) => note.startsWith(MERGED));
   const withoutKnownVersions = (note: string) =>
     note.replace(/, ([^,]+?)(?=, |\.$)/g, (whole, pair: string) => (versions.includes(pair) ? '' : whole));

@@ -57,26 +57,14 @@ export function renderSummary(report: Report): string {
   return blocks(
     table(['case', 'Henge', 'one Redis', 'Redis Cluster'], rows),
     legend.join('\n'),
-    clientCaveat(report),
     worst?.peer
       ? plain(
-          `Henge's worst loss of all is "${worst.case.title}", ${worst.result} than ${worst.peer.contender.server}.`,
+          `Henge's worst result of all is "${worst.case.title}", ${worst.result} than ${worst.peer.contender.server}.`,
         )
       : '',
     `Measured by \`${printable(report.command).replaceAll('`', "'")}\` on ${cores} cores of ${plain(cpu)}` +
       `${isMerged(report) ? ', with some parts from a later run' : ''}.\n` +
       '[Performance](docs/reference/performance.md) has all cases, the other peers and the method.',
-  );
-}
-
-/** For results of 0.5.0, whose deployed parts gave one Redis only node-redis. Empty for later ones. */
-export function clientCaveat({ cases }: Report): string {
-  const rounds = cases.find(({ id }) => id === 'express-deployed/rate')?.rounds ?? {};
-  if (!('redis/node-redis/1x2/app' in rounds) || 'redis/ioredis-auto/1x2/app' in rounds) return '';
-  return (
-    '**In the deployed cases of this run, one Redis had only node-redis. With ioredis it beats Henge in the Express\n' +
-    'app:** Henge 0.5.0 had about 0.8 of its throughput in a separate measurement. The run also lacks that app in\n' +
-    'bursts and with a near cache.'
   );
 }
 

@@ -64,23 +64,20 @@ test('the README has one Redis beside Redis Cluster, each with its best client, 
     '| objects/1x1: rate | 3 calls/s | 1 calls/s |  |',
     '| failed writes | 0 (at most 2) |  | 4,000 |',
   ]);
-  expect(block).toContain('worst loss of all is "sessions: p99", 2.00 × worse than redis.');
+  expect(block).toContain('worst result of all is "sessions: p99", 2.00 × worse than redis.');
 });
 
-test.each([[['node-redis']], [['node-redis', 'ioredis-auto']]])(
-  'the README tells the limits of %j',
-  async (clients) => {
-    const ids = clients.map((client) => `redis/${client}/1x2/app`);
-    const rounds = Object.fromEntries(['henge', ...ids].map((id) => [id, around(50)]));
-    const cases = ['', '/bursts', '/near'].map((kind) => appCase(`express-deployed${kind}`, 'rate', rounds));
-    const contenders = [contender('henge'), ...ids.map((id) => contender(id, { nodes: 1 }))];
-    const note = bottleneckNote('express-deployed/near', [{ name: 'Henge', rounds: [{ app: 0.5, others: [1] }] }]);
-    await published({ ...REPORT, cases, contenders, notes: [note ?? ''] });
-    expect(read('README.md')).toContain('bursts: rate | 50 calls/s | 50 calls/s ‡ |');
-    expect(read('README.md')).toContain('near: rate † |');
-    expect(read('README.md').includes('had only node-redis')).toBe(clients.length === 1);
-  },
-);
+test('the README marks unclear differences, and cases that the app did not limit', async () => {
+  const ids = ['node-redis', 'ioredis-auto'].map((client) => `redis/${client}/1x2/app`);
+  const rounds = Object.fromEntries(['henge', ...ids].map((id) => [id, around(50)]));
+  const cases = ['', '/bursts', '/near'].map((kind) => appCase(`express-deployed${kind}`, 'rate', rounds));
+  const contenders = [contender('henge'), ...ids.map((id) => contender(id, { nodes: 1 }))];
+  const note = bottleneckNote('express-deployed/near', [{ name: 'Henge', rounds: [{ app: 0.5, others: [1] }] }]);
+  await published({ ...REPORT, cases, contenders, notes: [note ?? ''] });
+  expect(read('README.md')).toContain('bursts: rate | 50 calls/s | 50 calls/s ‡ |');
+  expect(read('README.md')).toContain('near: rate † |');
+  expect(read('docs/reference/performance.md')).toContain('| express-deployed/near | 100 % against 50 % for Henge |');
+});
 
 test('a real call has one row for each form, with the floor, which is no peer', async () => {
   const cpu = { unit: 'µs', better: 'lower', copies: 1 } as const;
