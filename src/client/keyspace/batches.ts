@@ -11,9 +11,6 @@ import type { KeyQueues } from '../order/key-queues.js';
  * Most requests that one getMany, setMany or deleteMany has drafted at a time: enough to fill every node's pipeline.
  */
 export const MANY_IN_FLIGHT_MAX = 4_096;
-/** A batch takes about so long to draft and to decode. On a longer link batches are larger, up to this factor. */
-const BATCH_MS = 8;
-const FAR_BATCHES_MAX = 8;
 /** So few requests need no window: at 1 MiB each, a link of 100 Mbit/s carries them within the default deadline. */
 const FEW_MAX = 10;
 
@@ -76,9 +73,7 @@ export function inBatches<I, R>(
     return Promise.reject(wrongArgument(`a list is needed, not ${shown(items)}`));
   const known = listOf(items);
   if (known === undefined) return fromIterator(queues, items, inBulk(queues, request, bulk));
-  const far = known.length > MANY_IN_FLIGHT_MAX ? Math.floor(queues.router.quickestMs / BATCH_MS) : 0;
-  const batchMax = MANY_IN_FLIGHT_MAX * Math.min(1 + far, FAR_BATCHES_MAX);
-  return queues.list({ items: known, prefix, isWrite, bulk, keyOf, request }).run(batchMax);
+  return queues.list({ items: known, prefix, isWrite, bulk, keyOf, request }).run(MANY_IN_FLIGHT_MAX);
 }
 
 /** Each item is a call of its own, which is made when the iterator yields it. */

@@ -9,6 +9,11 @@ import type { Bulk } from '../calls/call.js';
 import { idOf, runningHashOf } from './key-table.js';
 import type { ItemList, UnsentItems } from './unsent-items.js';
 
+/** A batch takes at least so long to draft and to decode. */
+const BATCH_MS_MIN = 8;
+/** A slow handshake or a busy process looks like a long link, so no round trip counts for more. */
+const ROUND_TRIP_MS_MAX = 60;
+
 export interface Listed<I, R> {
   readonly items: readonly I[];
   /** The namespace of the keys. */
@@ -27,6 +32,7 @@ interface Drafting {
   readonly unsentWrites: UnsentItems;
   readonly unsentReads: UnsentItems;
   readonly isCrowded: boolean;
+  readonly router: { readonly now: number; readonly quickestMs: number };
 }
 
 export class BulkList<I = unknown, R = unknown> implements ItemList {
@@ -44,16 +50,21 @@ export class BulkList<I = unknown, R = unknown> implements ItemList {
     readonly sequence: number,
   ) {}
 
-  /** Sends all items, in batches of at most this size, and resolves to their results. */
+  /**
+   * Sends all items, in batches of at most this size, and resolves to their results. On a long link several batches go
+   * together, until drafting them has blocked the event loop for a round trip.
+   */
   async run(batchMax: number): Promise<R[]> {
     const { items, isWrite, bulk } = this.listed;
     let results: R[] = [];
-    if (items.length > batchMax) this.#enter(true);
+    const isLong = items.length > batchMax;
+    const draftMsMax = isLong ? Math.min(this.drafting.router.quickestMs, ROUND_TRIP_MS_MAX) : 0;
+    if (isLong) this.#enter(true);
     try {
       do {
         const batch: Promise<R>[] = [];
         try {
-          this.#asThisCall(bulk, () => this.#fill(batch, batchMax));
+          this.#asThisCall(bulk, () => this.#fill(batch, batchMax, draftMsMax));
         } catch (error) {
           // An item is malformed. Without a handler, a failed request of this batch would end the process.
           void Promise.allSettled(batch);
@@ -73,13 +84,19 @@ export class BulkList<I = unknown, R = unknown> implements ItemList {
     return results;
   }
 
-  #fill(batch: Promise<R>[], batchMax: number): void {
+  #fill(batch: Promise<R>[], batchMax: number, draftMsMax: number): void {
     const { items, request } = this.listed;
+    const { router } = this.drafting;
+    const beganAt = draftMsMax > 0 ? router.now : 0;
+    let batches = 1;
     while (this.#next < items.length) {
       const at = this.#next++;
       batch.push(this.#ahead?.get(at) ?? request(items[at] as I));
       this.#ahead?.delete(at);
-      if (batch.length === batchMax || this.drafting.isCrowded) return;
+      if (this.drafting.isCrowded) return;
+      if (batch.length < batches * batchMax) continue;
+      if (batches * BATCH_MS_MIN > draftMsMax || router.now - beganAt > draftMsMax) return;
+      batches++;
     }
   }
 

@@ -1,5 +1,5 @@
 /** Bulk calls to a node that moves 4 MB a second, so that each takes twice the client's deadline. */
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { WindowSize } from '../../../src/client/connection/window/window-size.js';
 import { Henge } from '../../../src/index.js';
 import { Opcode } from '../../../src/protocol/index.js';
@@ -110,6 +110,27 @@ it('only small values let the next getMany begin with a wide window', async () =
     true,
     true,
   ]);
+});
+
+it.each([
+  { roundTripMs: 0, itemMs: 0, items: 4_096 },
+  { roundTripMs: 10, itemMs: 0, items: 8_192 },
+  { roundTripMs: 40, itemMs: 0.007, items: 8_192 },
+  { roundTripMs: 40, itemMs: 0.02, items: 4_096 },
+  { roundTripMs: 900, itemMs: 0.02, items: 4_096 },
+])('with a round trip of $roundTripMs ms and $itemMs ms for each item, one tick encodes $items', async (row) => {
+  let encoded = 0;
+  await using own = await Henge.connect({ seeds: server.address, deadlineMs: 20_000 });
+  const router = Henge.routerOf(own);
+  router.linkNamed('a')?.roundTrip.assume(row.roundTripMs);
+  const { now } = router;
+  const clock = vi.spyOn(router, 'now', 'get').mockImplementation(() => now + encoded * row.itemMs);
+  const value = { toJSON: () => encoded++ };
+  const written = own.setMany(Array.from({ length: 9_000 }, (_, i) => [`item:${i}`, value] as const));
+  const encodedAtOnce = encoded;
+  clock.mockRestore();
+  await written;
+  expect([encodedAtOnce, server.items.size]).toEqual([row.items, KEYS.length + 9_000]);
 });
 
 it('close() lets waiting requests finish', async () => {
