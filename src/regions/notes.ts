@@ -41,6 +41,7 @@ export interface Taken {
 }
 
 const isGapNote = (key: Buffer): boolean => key.length < RECORDS_AT;
+const isLossNote = (key: Buffer): boolean => isGapNote(key) && key[BODY_AT] === LOSS;
 
 export class Notes implements Watcher {
   readonly prefixes = [PREFIX];
@@ -101,7 +102,7 @@ export class Notes implements Watcher {
     this.#queue = this.#queue.slice(count);
     const gapNotes = keys.filter(isGapNote);
     for (const key of gapNotes) this.#forget(key);
-    const hasLoss = gapNotes.some((key) => key[BODY_AT] === LOSS);
+    const hasLoss = gapNotes.some(isLossNote);
     const records = Buffer.concat(keys.map((key) => key.subarray(RECORDS_AT)));
     return { keys, records, hasGap: gapNotes.length > 0, hasLoss, completeAtMs };
   }
@@ -156,6 +157,16 @@ export class Notes implements Watcher {
     this.onNews();
   }
 
+  /**
+   * A former stand-in keeps its items for a while, and gets no deletes. Its loss note would clear the regions after
+   * each walk. Skipping is safe only for these notes, since a leader that may have lost one writes another (rule 42).
+   */
+  async #addUnlessDeleted(key: Buffer): Promise<void> {
+    const read = this.cache.getEntry(key, { read: 'quorum', deadlineMs: DEADLINE_MS, uncounted: true });
+    // A failed read proves nothing.
+    if (await read.then(Boolean, () => true)) this.#add(key);
+  }
+
   #forget(key: Buffer): void {
     if (this.#known.delete(key.toString('latin1'))) this.#knownBytes -= key.length;
   }
@@ -186,7 +197,8 @@ export class Notes implements Watcher {
     const [gaps, isWhole, beganAtMs, epoch] = [this.#gaps, this.#isWhole, nowMs(), router.topology?.epoch];
     await walkAll(this.cache, PREFIX, async (keys) => {
       while (this.#knownBytes >= KNOWN_BYTES_MAX && !this.#loops.isClosed) await sleep(WALK_PAUSE_MS_MIN);
-      for (const key of keys) this.#add(key);
+      for (const key of keys) if (!isLossNote(key)) this.#add(key);
+      await Promise.all(keys.filter(isLossNote).map((key) => this.#addUnlessDeleted(key)));
     });
     // In another epoch a note may have moved from a node that was not walked yet to one that was.
     if (isWhole && this.#isWhole && router.topology?.epoch === epoch) this.#queue.push(beganAtMs);

@@ -6,6 +6,7 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { FaultProxy, urlThrough } from '../../rig/network/index.js';
 import { Henge, type Member } from '../../src/client/index.js';
 import { HEAD_KEY, NOTE_PREFIX } from '../../src/regions/keys.js';
+import { walkAll } from '../../src/regions/walks.js';
 import type { FollowedStatus } from '../../src/status/regions.js';
 import { LONG_TIMEOUT, TestRegion } from '../support/regions.js';
 
@@ -242,4 +243,36 @@ test('with one copy, a node that returns empty before its failover is a gap', SL
   await expect
     .poll(() => linkOf(follower), LONG_TIMEOUT)
     .toMatchObject({ lastGap: { reason: expect.stringMatching(/lost acknowledged/) } });
+});
+
+test('a deleted loss note that a former stand-in still has clears nothing', SLOW, async () => {
+  await using origin = await TestRegion.start('abc', '--rf=2');
+  await using follower = await TestRegion.start('x');
+  const { cache, cluster } = origin;
+  const notes = Array.from({ length: 20 }, (_, at) => `${NOTE_PREFIX}${10 + at}}L`);
+  await cluster.node('c').stop();
+  for (const note of notes) await cache.set(note, '', { ack: 'quorum' });
+  await cluster.node('c').start();
+  await cluster.settles(cache);
+  await cache.deleteMany(notes, { ack: 'all' });
+  await follower.follow('eu', origin.url, '--prefix=shop:');
+  await keep(follower, ['shop:canary']);
+
+  // Each epoch makes the relay walk, and the lag grows until it has logged what it found.
+  expect(await origin.henge('weight', 'a', '1.1')).toMatchObject({ status: 0 });
+  const changedAtMs = performance.now();
+  const freshAtMs = async () => performance.now() - (await linkOf(follower)).lagMs;
+  await expect.poll(freshAtMs, LONG_TIMEOUT).toBeGreaterThan(changedAtMs + 1_000);
+  const left: Buffer[] = [];
+  await walkAll(cache, Buffer.from(NOTE_PREFIX), async (keys) => void left.push(...keys));
+  expect(left.length).toBeGreaterThan(0);
+  expect([await follower.cache.has('shop:canary'), (await linkOf(follower)).gaps]).toEqual([true, 0]);
+});
+
+test('a loss note from before the relay began is a gap', SLOW, async () => {
+  await using origin = await TestRegion.start('a');
+  await using follower = await TestRegion.start('xy', '--rf=2');
+  await follower.cache.set(`${NOTE_PREFIX}ab}L`, '', { ack: 'quorum' });
+  await follower.follow('eu', origin.url, '--prefix=shop:');
+  await expect.poll(async () => (await linkOf(follower)).lastGap?.reason, LONG_TIMEOUT).toMatch(/this cluster/);
 });
