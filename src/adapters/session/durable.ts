@@ -29,8 +29,13 @@ export class WriteDeadline {
 
   /** The deadline of the next request. */
   get msLeft(): number {
+    return this.msUntil(0, REQUEST_MS_MIN);
+  }
+
+  /** The time until only `spareMs` are left, but at least `msMin` or the whole deadline. */
+  msUntil(spareMs: number, msMin = 0): number {
     const wholeMs = this.deadlineMs();
-    return Math.max(wholeMs - Math.floor(uptimeMs() - this.#beganAt), Math.min(wholeMs, REQUEST_MS_MIN));
+    return Math.max(wholeMs - Math.floor(uptimeMs() - this.#beganAt) - spareMs, Math.min(wholeMs, msMin));
   }
 
   restart(): void {
@@ -52,12 +57,17 @@ export class DurableWrites {
     for (let attempt = 1; ; attempt++) {
       const isKnown = this.#level !== undefined && performance.now() - this.#askedAt < LEVEL_MS_MAX;
       const level = isKnown && this.#level ? this.#level : this.#ask();
-      const ack = typeof level === 'string' ? level : await levelWithin(level, deadline.msLeft);
+      // The wait leaves time for a request at `quorum`: the key's nodes may respond although the asked one does not.
+      const named =
+        typeof level === 'string' ? level : await levelWithin(level, deadline.msUntil(REQUEST_MS_MIN, REQUEST_MS_MIN));
+      const ack = named ?? 'quorum';
       try {
         return await write(ack, deadline);
       } catch (error) {
         if (attempt === ATTEMPTS_MAX) throw error;
         if (hasCode(error, 'CONNECTION_LOST')) continue;
+        const mayBeNamedYet = named === undefined && (hasCode(error, 'UNREACHABLE') || hasCode(error, 'DEADLINE'));
+        if (mayBeNamedYet && (await levelWithin(level, deadline.msUntil(0))) && this.#level !== undefined) continue;
         if (!hasCode(error, 'NOT_ENOUGH_REPLICAS') || (await this.#ask()) === ack) throw error;
         deadline.restart();
       }
@@ -84,9 +94,9 @@ export class DurableWrites {
   }
 }
 
-/** `quorum` if no node names the members in time. */
-function levelWithin(asked: Promise<AckLevel>, ms: number): Promise<AckLevel> {
-  return Promise.race([asked, sleep(ms, { ref: false }).then((): AckLevel => 'quorum')]);
+/** Undefined: no node has named the members in time. */
+function levelWithin(asked: AckLevel | Promise<AckLevel>, ms: number): Promise<AckLevel | undefined> {
+  return Promise.race([asked, ms > 0 ? sleep(ms, { ref: false }).then(() => undefined) : undefined]);
 }
 
 export function hasCode(error: unknown, code: HengeError['code']): boolean {

@@ -1,0 +1,57 @@
+import { expect, test, vi } from 'vitest';
+import { DurableWrites, WriteDeadline } from '../../../src/adapters/session/durable.js';
+import { HengeError } from '../../../src/index.js';
+
+const clock = vi.hoisted(() => ({ nowMs: 0 }));
+vi.mock('../../../src/client/base/real-time.js', () => ({
+  uptimeMs: () => clock.nowMs,
+  sleep: async (ms: number) => {
+    clock.nowMs += ms;
+  },
+}));
+
+/** The request of a write for which no node names the members. */
+function requestOf(deadlineMs: number, queuedMs = 0) {
+  clock.nowMs = 0;
+  const writes = new DurableWrites({ client: { topology: () => new Promise(() => {}) } } as never);
+  const deadline = new WriteDeadline(() => deadlineMs);
+  clock.nowMs = queuedMs;
+  return writes.run(async (ack, { msLeft }) => ({ ack, sentAt: clock.nowMs, endsAt: clock.nowMs + msLeft }), deadline);
+}
+
+test.for([
+  [200, 0],
+  [1_000, 0],
+  [7_000, 3_000],
+] as const)('the wait for the level and the request share %i ms, after %i ms in a queue', async ([ms, queuedMs]) => {
+  expect(await requestOf(ms, queuedMs)).toMatchObject({ ack: 'quorum', endsAt: ms });
+});
+
+test('a write with little time still waits for the level, since a single node refuses quorum', async () => {
+  expect(await requestOf(50)).toMatchObject({ sentAt: 50 });
+  expect(await requestOf(1_000, 2_000)).toMatchObject({ sentAt: 2_100 });
+});
+
+test.for(['UNREACHABLE', 'DEADLINE'] as const)('a late level is used after `quorum` ended with %s', async (code) => {
+  let respond = (_topology: unknown) => {};
+  const topology = new Promise((resolve) => {
+    respond = resolve;
+  });
+  const writes = new DurableWrites({ client: { topology: () => topology } } as never);
+  const write = async (ack: string) => {
+    if (ack === 'one') return 'written';
+    respond({ rf: 2, members: [{ state: 'in' }] });
+    throw new HengeError(code, 'the node is silent');
+  };
+
+  expect(await writes.run(write, new WriteDeadline(() => 1_000))).toBe('written');
+});
+
+test('a write to a node that stays silent fails at its deadline, after one request', async () => {
+  clock.nowMs = 0;
+  const writes = new DurableWrites({ client: { topology: () => new Promise(() => {}) } } as never);
+  const write = vi.fn(() => Promise.reject(new HengeError('UNREACHABLE', 'the node is silent')));
+
+  await expect(writes.run(write, new WriteDeadline(() => 1_000))).rejects.toMatchObject({ code: 'UNREACHABLE' });
+  expect([write.mock.calls.length, clock.nowMs]).toEqual([1, 1_000]);
+});
