@@ -45,7 +45,8 @@ const CUTS = new Map([
 
 /** Resolves to the results of each side. Those of a peer that left early pair with the first of the others. */
 export async function race<Side, Result>(order: Race<Side, Result>): Promise<Map<Side, Result[]>> {
-  const { sides, baselines = [], measures, rounds, untilMs, play, now = () => performance.now() } = order;
+  const { sides, baselines = [], rounds, untilMs, play, now = () => performance.now() } = order;
+  const measures = order.measures.map(memoized);
   const enter = (side: Side) => ({ side, group: order.groupOf?.(side), results: [] as Result[] });
   const [henge, ...others] = sides.map(enter);
   const floors = baselines.map(enter);
@@ -68,6 +69,22 @@ export async function race<Side, Result>(order: Race<Side, Result>): Promise<Map
     if (now() + turnMs * (peers.length + 1 + floors.length) > untilMs) break;
   }
   return new Map([henge, ...others, ...floors].map(({ side, results }) => [side, results]));
+}
+
+/**
+ * Each round ranks the sides by all earlier results, and a percentile allocates a histogram. This process may also be
+ * the load, so that garbage would slow the side that opens the next round: among several peers, never Henge.
+ */
+function memoized<Result>({ better, of }: Measure<Result>): Measure<Result> {
+  const values = new Map<Result, number>();
+  return {
+    better,
+    of(result) {
+      const value = values.get(result) ?? of(result);
+      values.set(result, value);
+      return value;
+    },
+  };
 }
 
 interface Entrant<Result> {

@@ -39,6 +39,16 @@ describe(`a race (seed ${SEED})`, () => {
     expect(turns.join(' ')).toBe('a henge b b henge a a henge b');
   });
 
+  test('measures each turn once, so that the work between rounds does not grow', async () => {
+    let measured = 0;
+    const of = (rate: number) => {
+      measured++;
+      return rate;
+    };
+    const { turns } = await machine()({ henge: 1, a: 1, b: 1 }, 0.5, { measures: [{ better: 'higher', of }] });
+    expect(measured).toBe(turns.length);
+  });
+
   test('plays a baseline in every round, and lets it push out no peer', async () => {
     const changes = { sides: ['henge', 'peer'], baselines: ['floor'], rounds: { min: 12, max: 12 } };
     const { counts } = await machine()({ henge: 2, peer: 1, floor: 100 }, 0.01, changes);
