@@ -1,18 +1,21 @@
-import { expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { DurableWrites, WriteDeadline } from '../../../src/adapters/session/durable.js';
+import * as time from '../../../src/client/base/real-time.js';
 import { HengeError } from '../../../src/index.js';
 
-const clock = vi.hoisted(() => ({ nowMs: 0 }));
-vi.mock('../../../src/client/base/real-time.js', () => ({
-  uptimeMs: () => clock.nowMs,
-  sleep: async (ms: number) => {
+const clock = { nowMs: 0 };
+// Unit tests share their modules, so `vi.mock` would miss one that another file has loaded.
+beforeEach(() => {
+  clock.nowMs = 0;
+  vi.spyOn(time, 'uptimeMs').mockImplementation(() => clock.nowMs);
+  vi.spyOn(time, 'sleep').mockImplementation(async (ms) => {
     clock.nowMs += ms;
-  },
-}));
+  });
+});
+afterEach(() => vi.restoreAllMocks());
 
 /** The request of a write for which no node names the members. */
 function requestOf(deadlineMs: number, queuedMs = 0) {
-  clock.nowMs = 0;
   const writes = new DurableWrites({ client: { topology: () => new Promise(() => {}) } } as never);
   const deadline = new WriteDeadline(() => deadlineMs);
   clock.nowMs = queuedMs;
@@ -48,7 +51,6 @@ test.for(['UNREACHABLE', 'DEADLINE'] as const)('a late level is used after `quor
 });
 
 test('a write to a node that stays silent fails at its deadline, after one request', async () => {
-  clock.nowMs = 0;
   const writes = new DurableWrites({ client: { topology: () => new Promise(() => {}) } } as never);
   const write = vi.fn(() => Promise.reject(new HengeError('UNREACHABLE', 'the node is silent')));
 
