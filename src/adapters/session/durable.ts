@@ -8,6 +8,12 @@
 import { sleep, uptimeMs } from '../../client/base/real-time.js';
 import { type AckLevel, type Henge, HengeError, type Keyspace } from '../../index.js';
 
+/**
+ * With this option of `set`, a write at `quorum` fails as soon as the client knows that too few members are left. A
+ * client of an older release waits for the deadline.
+ */
+export const AWAITS_NO_MEMBERS: unique symbol = Symbol.for('henge.set.awaitsNoMembers');
+
 /** Asking for the members costs a request. A node that joins is counted this much later at most. */
 const LEVEL_MS_MAX = 1_000;
 /** One node's death breaks a write once; the third attempt is for a second node, or a changed level. */
@@ -68,10 +74,16 @@ export class DurableWrites {
         if (hasCode(error, 'CONNECTION_LOST')) continue;
         const mayBeNamedYet = named === undefined && (hasCode(error, 'UNREACHABLE') || hasCode(error, 'DEADLINE'));
         if (mayBeNamedYet && (await levelWithin(level, deadline.msUntil(0))) && this.#level !== undefined) continue;
-        if (!hasCode(error, 'NOT_ENOUGH_REPLICAS') || (await this.#ask()) === ack) throw error;
-        deadline.restart();
+        if (!hasCode(error, 'NOT_ENOUGH_REPLICAS')) throw error;
+        if ((await this.#levelAfter(ack)) !== ack) deadline.restart();
+        else if (deadline.msUntil(REQUEST_MS_MIN) === 0) throw error;
       }
     }
+  }
+
+  /** All writes in flight fail together when a member goes, so they share one request for the members. */
+  #levelAfter(failed: AckLevel): AckLevel | Promise<AckLevel> {
+    return this.#level === undefined || this.#level === failed ? this.#ask() : this.#level;
   }
 
   #ask(): Promise<AckLevel> {

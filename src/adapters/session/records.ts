@@ -30,7 +30,7 @@ import {
   type SessionData,
 } from './cookies.js';
 import { formatDate } from './dates.js';
-import { DurableWrites, hasCode, WriteDeadline } from './durable.js';
+import { AWAITS_NO_MEMBERS, DurableWrites, hasCode, WriteDeadline } from './durable.js';
 import { ProtectedShare } from './share.js';
 
 export interface RecordSettings {
@@ -390,6 +390,7 @@ interface WriteOptions {
   readonly ack: AckLevel;
   readonly deadlineMs: number;
   readonly local: true;
+  readonly [AWAITS_NO_MEMBERS]: true;
   ttl: number;
   keepTtl: boolean;
   protect: boolean;
@@ -398,7 +399,7 @@ interface WriteOptions {
 }
 
 function optionsOf(ack: AckLevel, deadlineMs: number): WriteOptions {
-  return { ack, deadlineMs, local: true, ttl: 0, keepTtl: false, protect: false };
+  return { ack, deadlineMs, local: true, ttl: 0, keepTtl: false, protect: false, [AWAITS_NO_MEMBERS]: true };
 }
 
 /** The options of a write that runs only if its id still holds what was read. */

@@ -289,6 +289,8 @@ export const Mark = {
   NEEDS_ORDER: 64,
   /** Further requests follow its response, which later writes of the key must not pass. */
   HAS_STEPS: 128,
+  /** It fails before its deadline if the cluster has too few members for a quorum. */
+  AWAITS_NO_MEMBERS: 256,
 } as const;
 
 /** Hot path: V8 inlines the constructor only while it is small. So it has few fields, and stores each of them once. */

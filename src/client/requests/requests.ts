@@ -76,6 +76,7 @@ export class Requests {
     draft.opcode = opcode;
     draft.key = this.#prefix === '' ? key : joinKeys(this.#prefix, key);
     draft.deadlineMs = deadlineOf(options, this.#settings.deadlineMs, names);
+    draft.marks = 0;
     draft.encoding = 0;
     draft.extrasBytes = 0;
     draft.value = undefined;

@@ -38,6 +38,7 @@ import { Detours } from './detours.js';
 import { SlowHandOvers } from './hand-overs.js';
 import { Hedges } from './hedges.js';
 import type { RouterSettings } from './options.js';
+import { copiesOf } from './quorum.js';
 import type { Topology } from './routes.js';
 import type { Watchable } from './watches.js';
 
@@ -84,6 +85,10 @@ export class RequestRouter {
       settings,
       {
         ...events,
+        topology: (topology) => {
+          this.#giveUpQuorums();
+          events.topology(topology);
+        },
         refused: (link, call, status, epoch) => this.#refused(link, call, status, epoch),
         lost: (link, calls, error) => this.#lost(link, calls, error),
         returned: (link, calls) => this.#returned(link, calls),
@@ -434,11 +439,27 @@ export class RequestRouter {
 
   #refused(link: NodeLink, call: Call, status: number, epoch: number): void {
     if (status === Status.NOT_IN_SYNC) this.#map.noteLagging(link, slotOf(call.key));
-    if (call.isPart || (call.is(Mark.AWAITS_COPIES) && (call.is(Mark.AWAITS_NO_COPIES) || call.tracker?.isInTheWay))) {
+    if (call.isPart || (status === Status.NOT_READY && this.#mayNotWait(call))) {
       if (status === Status.MOVED) void this.#map.learn(epoch, link);
       call.fail(errorOf(status, '', call));
     } else if (!this.#followSlowHandOver(link, call, status, epoch)) {
       this.#retry(call, this.#whyRefused(link, call, status, epoch), status, { link, epoch });
+    }
+  }
+
+  /** Whether a call that its leader is not ready for fails, instead of being retried until its deadline. */
+  #mayNotWait(call: Call): boolean {
+    if (call.is(Mark.AWAITS_NO_MEMBERS) && copiesOf(this.topology) !== 'enough') return true;
+    return call.is(Mark.AWAITS_COPIES) && (call.is(Mark.AWAITS_NO_COPIES) || call.tracker?.isInTheWay === true);
+  }
+
+  /** A leader holds a write until its deadline, even if the replica that it waits for is away by then. */
+  #giveUpQuorums(): void {
+    if (copiesOf(this.topology) === 'enough') return;
+    for (const { pipeline, isDoubtful } of this.#map.allLinks()) {
+      // A silent node's writes end with its connection (connection/link.ts).
+      for (const call of isDoubtful ? [] : pipeline.waiting(true))
+        if (call.is(Mark.AWAITS_NO_MEMBERS)) call.fail(errorOf(Status.NOT_ENOUGH_REPLICAS, '', call));
     }
   }
 
