@@ -83,6 +83,10 @@ export function hasData(session: object): boolean {
   return Object.keys(session).some((field) => field !== 'cookie' && field !== FASTIFY_METADATA);
 }
 
+export function withoutCookie(session: object): string {
+  return JSON.stringify({ ...session, cookie: undefined });
+}
+
 /** What `regenerate` of @fastify/session 11.2 changes instead of the id. Undefined for any other session. */
 export function generationOf(session: object): unknown {
   return (session as Record<string, { generation?: unknown } | undefined>)[FASTIFY_METADATA]?.generation;

@@ -49,6 +49,9 @@ export class WriteDeadline {
   }
 }
 
+/** One attempt at a write. `mayHaveRun`: an earlier one failed with `maybeApplied`. */
+export type Attempt<T> = (ack: AckLevel, deadline: WriteDeadline, mayHaveRun: boolean) => Promise<T>;
+
 export class DurableWrites {
   readonly #client: Henge;
   #level: AckLevel | Promise<AckLevel> | undefined;
@@ -59,7 +62,8 @@ export class DurableWrites {
   }
 
   /** Runs `write`, which must be safe to repeat. */
-  async run<T>(write: (ack: AckLevel, deadline: WriteDeadline) => Promise<T>, deadline: WriteDeadline): Promise<T> {
+  async run<T>(write: Attempt<T>, deadline: WriteDeadline): Promise<T> {
+    let mayHaveRun = false;
     for (let attempt = 1; ; attempt++) {
       const isKnown = this.#level !== undefined && performance.now() - this.#askedAt < LEVEL_MS_MAX;
       const level = isKnown && this.#level ? this.#level : this.#ask();
@@ -68,8 +72,9 @@ export class DurableWrites {
         typeof level === 'string' ? level : await levelWithin(level, deadline.msUntil(REQUEST_MS_MIN, REQUEST_MS_MIN));
       const ack = named ?? 'quorum';
       try {
-        return await write(ack, deadline);
+        return await write(ack, deadline, mayHaveRun);
       } catch (error) {
+        mayHaveRun ||= error instanceof HengeError && error.maybeApplied;
         if (attempt === ATTEMPTS_MAX) throw error;
         if (hasCode(error, 'CONNECTION_LOST')) continue;
         const mayBeNamedYet = named === undefined && (hasCode(error, 'UNREACHABLE') || hasCode(error, 'DEADLINE'));

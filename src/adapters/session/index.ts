@@ -7,7 +7,7 @@ import { type ClientSource, Connection } from '../base/connection.js';
 import { BOOLEAN, checkSettings, milliseconds, NAME, refuseScope } from '../base/settings.js';
 import { checkVersion } from '../base/versions.js';
 import { Warnings } from '../base/warnings.js';
-import { areAlike, cookieOf, expiryOf, generationOf, hasData, type SessionData } from './cookies.js';
+import { areAlike, cookieOf, expiryOf, generationOf, hasData, type SessionData, withoutCookie } from './cookies.js';
 import { formatDate } from './dates.js';
 import { Emitter } from './emitter.js';
 import { type ExpressRequest, ExpressSessions, type Generate } from './express.js';
@@ -231,8 +231,9 @@ export class HengeSessionStore extends Emitter {
     const remember = (standing: Standing | undefined) =>
       this.#histories.set(session, { id, standing, expiry: keepsExpiry ? expiry : undefined });
     // A framework's object stands for one session. A plain one may be stored again after a `destroy`.
-    if (mayBeOld || Object.hasOwn(session, 'req')) remember(standing);
-    if (!mayBeOld) return this.#call(async (records) => void (await records.create(id, draft)));
+    const isOfFramework = mayBeOld || Object.hasOwn(session, 'req');
+    if (isOfFramework) remember(standing);
+    if (!mayBeOld) return this.#call(async (records) => void (await records.create(id, draft, isOfFramework)));
     // Its data must not replace what another request has saved meanwhile.
     if (known.unchanged !== undefined && !keepsExpiry && known.unchanged === withoutCookie(session))
       return this.#call((records) => records.renew(id, { cookie, expiresAt }, known.loaded));
@@ -293,10 +294,6 @@ function withPlainCookie(session: object): object {
   const cookie = cookieOf(session);
   if (!(cookie?.expires instanceof Date) || 'toJSON' in session) return session;
   return { ...session, cookie: { ...cookie, expires: formatDate(cookie.expires.getTime()) } };
-}
-
-function withoutCookie(session: object): string {
-  return JSON.stringify({ ...session, cookie: undefined });
 }
 
 /**

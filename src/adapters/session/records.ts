@@ -30,8 +30,9 @@ import {
   type SessionData,
 } from './cookies.js';
 import { formatDate } from './dates.js';
-import { AWAITS_NO_MEMBERS, DurableWrites, hasCode, WriteDeadline } from './durable.js';
+import { type Attempt, AWAITS_NO_MEMBERS, DurableWrites, hasCode, WriteDeadline } from './durable.js';
 import { ProtectedShare } from './share.js';
+import { isSuperseded } from './superseded.js';
 
 export interface RecordSettings {
   readonly protect: boolean;
@@ -135,35 +136,49 @@ export class SessionRecords {
     return { ...loaded, stored: await this.#protect(id, loaded.stored, hasData(loaded.data)) };
   }
 
-  /** Stores a session whatever its id holds. */
-  create(id: string, draft: Draft): Promise<unknown> {
-    return this.#inTurn(id, (ack, deadline) => this.#put(id, draft, optionsOf(ack, deadline.msLeft)));
+  /** Stores a session whatever its id holds. `isIdNew`: any record that a repeat finds there is a later one. */
+  create(id: string, draft: Draft, isIdNew: boolean): Promise<unknown> {
+    let repeat: Attempt<unknown> | undefined;
+    return this.#inTurn(id, (ack, deadline, mayHaveRun) => {
+      if (!mayHaveRun || !isIdNew) return this.#put(id, draft, optionsOf(ack, deadline.msLeft));
+      repeat ??= this.#updating(id, draft);
+      return repeat(ack, deadline, mayHaveRun);
+    });
   }
 
   /** Stores a session unless it has been destroyed. `known` saves a read. Resolves to whether it was stored before. */
   update(id: string, draft: Draft, known?: Stored): Promise<boolean> {
-    return this.#inTurn(id, async (ack, deadline) => {
-      for (let given = known; ; given = undefined) {
+    return this.#inTurn(id, this.#updating(id, draft, known));
+  }
+
+  #updating(id: string, draft: Draft, known?: Stored): Attempt<boolean> {
+    let replaced: Stored | undefined;
+    return async (ack, deadline, mayHaveRun) => {
+      for (let given = mayHaveRun ? undefined : known; ; given = undefined) {
         const stored = given ?? (await this.#reread(id, deadline.msLeft));
         if (stored?.value === TOMBSTONE) return true;
         if (stored === undefined && this.#hasEnded(id, draft)) return false;
+        if (mayHaveRun && isSuperseded(loadedOf(stored), loadedOf(replaced), draft.json)) return true;
+        replaced = stored;
         if (await this.#put(id, draft, replacing(stored, ack, deadline.msLeft), stored)) return stored !== undefined;
         if (given === undefined && deadline.hasPassed) throw new HengeError('DEADLINE', CONTENDED);
       }
-    });
+    };
   }
 
   /** Replaces a session of the generation `from` with one of `to`. False: the id has no such session. */
   replace(id: string, draft: Draft, { from, to }: { readonly from: string; readonly to: unknown }): Promise<boolean> {
-    let attempts = 0;
-    return this.#inTurn(id, async (ack, deadline) => {
-      // An attempt that failed may have been applied.
-      const expected = attempts++ === 0 ? [from] : [from, to];
+    let replaced: Loaded | undefined;
+    return this.#inTurn(id, async (ack, deadline, mayHaveRun) => {
       do {
-        const stored = await this.#reread(id, deadline.msLeft);
-        const data = loadedOf(stored)?.data;
-        if (data === undefined || !expected.includes(generationOf(data) ?? id)) return false;
-        if (await this.#put(id, draft, replacing(stored, ack, deadline.msLeft), stored)) return true;
+        const loaded = loadedOf(await this.#reread(id, deadline.msLeft));
+        if (loaded === undefined) return false;
+        const generation = generationOf(loaded.data) ?? id;
+        const mayBeOwn = mayHaveRun && generation === to;
+        if (generation !== from && !mayBeOwn) return false;
+        if (mayBeOwn && isSuperseded(loaded, replaced, draft.json)) return true;
+        replaced = loaded;
+        if (await this.#put(id, draft, replacing(loaded.stored, ack, deadline.msLeft), loaded.stored)) return true;
       } while (!deadline.hasPassed);
       throw new HengeError('DEADLINE', CONTENDED);
     });
@@ -233,7 +248,7 @@ export class SessionRecords {
     yield batch;
   }
 
-  #inTurn<T>(id: string, write: (ack: AckLevel, deadline: WriteDeadline) => Promise<T>): Promise<T> {
+  #inTurn<T>(id: string, write: Attempt<T>): Promise<T> {
     const deadline = new WriteDeadline(this.#deadlineMs);
     const run = () => this.#durable.run(write, deadline);
     const done = this.#writes.get(id)?.then(run, run) ?? run();
