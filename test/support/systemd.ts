@@ -13,12 +13,22 @@ const BOOT = fileURLToPath(new URL('systemd.sh', import.meta.url));
 const NAMESPACES = ['--mount', '--pid', '--fork', '--ipc', '--uts', '--cgroup', '--kill-child'];
 const BOOT_MS_MAX = 30_000;
 
-/** The hierarchy in which systemd tracks services: one of its own with cgroup v1, else that of cgroup v2. */
-const [GROUPS, GROUPS_TYPE] = existsSync('/sys/fs/cgroup/cgroup.controllers')
-  ? ['/sys/fs/cgroup', 'cgroup2']
-  : ['/sys/fs/cgroup/systemd', 'cgroup'];
+const HIERARCHIES = '/sys/fs/cgroup';
+const GROUPS_TYPE = existsSync(`${HIERARCHIES}/cgroup.controllers`) ? 'cgroup2' : 'cgroup';
+const PARENT_GROUPS = GROUPS_TYPE === 'cgroup2' ? [HIERARCHIES] : ownGroupsOfV1();
 
-const mayMakeGroups = spawnSync('test', ['-w', GROUPS]).status === 0;
+/** systemd mounts every hierarchy, even `unified` beside its own, and makes groups for each service in some. */
+function ownGroupsOfV1(): string[] {
+  if (!existsSync(`${HIERARCHIES}/systemd`)) return [];
+  return [...readFileSync('/proc/self/cgroup', 'utf8').matchAll(/^\d+:(?:name=)?([^:]*):(.*)$/gm)]
+    .map(([, name, path]) => ({ name: name || 'unified', path }))
+    .filter(({ name }) => ['systemd', 'unified', 'devices', 'memory', 'pids'].includes(name))
+    .map(({ name, path }) => `${HIERARCHIES}/${name}${path}`)
+    .filter((group) => existsSync(group));
+}
+
+const isWritable = (path: string) => spawnSync('test', ['-w', path]).status === 0;
+const mayMakeGroups = PARENT_GROUPS.length > 0 && PARENT_GROUPS.every(isWritable);
 const mayUnshare = spawnSync('unshare', [...NAMESPACES, '--net', 'true']).status === 0;
 export const maySystemd = mayUnshare && existsSync('/lib/systemd/systemd') && mayMakeGroups;
 if (!maySystemd)
@@ -28,13 +38,13 @@ export class TestSystemd implements AsyncDisposable {
   readonly #unshare: ChildProcess;
   #init = 0;
 
-  /** Without a control group of its own, each systemd would take the services of the others for its own. */
-  readonly #group = mkdtempSync(`${GROUPS}/henge-`);
+  /** Without control groups of its own, each systemd would take the services of the others for its own. */
+  readonly #groups = PARENT_GROUPS.map((parent) => mkdtempSync(`${parent}/henge-`));
 
   private constructor({ launcher }: Host) {
     const words = [...launcher, 'unshare', ...NAMESPACES, BOOT, ROOT, process.execPath, GROUPS_TYPE];
-    const inGroup = `echo $$ >${this.#group}/cgroup.procs && exec "$@"`;
-    this.#unshare = spawn('sh', ['-c', inGroup, 'sh', ...words], { stdio: 'ignore' });
+    const inGroups = [...this.#groups.map((group) => `echo $$ >'${group}/cgroup.procs'`), 'exec "$@"'].join(' && ');
+    this.#unshare = spawn('sh', ['-c', inGroups, 'sh', ...words], { stdio: 'ignore' });
   }
 
   /** Resolves when systemd has booted on the host. */
@@ -76,6 +86,6 @@ export class TestSystemd implements AsyncDisposable {
       process.kill(this.#init, 'SIGKILL');
       await ended;
     }
-    spawnSync('find', [this.#group, '-depth', '-type', 'd', '-delete']);
+    spawnSync('find', [...this.#groups, '-depth', '-type', 'd', '-delete']);
   }
 }
