@@ -142,6 +142,10 @@ export class ControlWorld implements ControlledWorld {
     this.schedule.after(result === 'silent' ? timeoutMs : DELAY_MS, () => done(result));
   }
 
+  connects(from: string, member: MemberRecord, timeoutMs: number, done: (isOpen: boolean) => void): void {
+    this.probe(from, member, timeoutMs, (result) => done(typeof result === 'object'));
+  }
+
   violation(text: string): void {
     assert.fail(text);
   }

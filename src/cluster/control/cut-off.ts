@@ -17,10 +17,11 @@
 
 import { backoffMs } from '../../protocol/index.js';
 import { confirmationMs } from '../health/timeouts.js';
-import { type AliveRecord, type EpochRecord, participantsOf } from '../records.js';
+import { type AliveRecord, type EpochRecord, type MemberRecord, participantsOf } from '../records.js';
 import type { ControlEnv } from './env.js';
 import type { Member } from './member.js';
 import { Silence } from './silence.js';
+import { WaysOut } from './ways-out.js';
 
 /** Reports of a node that has just restarted are outdated for up to two seconds. */
 const CONFIRM_MS = 4_000;
@@ -95,6 +96,7 @@ export interface CutOffParts {
   readonly self: string;
   readonly ttlMs: number;
   readonly member: Pick<Member, 'copies' | 'stepAside'>;
+  readonly recordOf: (name: string) => MemberRecord | undefined;
 }
 
 // Stryker disable all: the rest is no pure decision.
@@ -102,6 +104,7 @@ export class CutOff {
   /** The node has stepped aside, and has not been taken back yet. */
   isOut = false;
   readonly #confirmation = new Silence();
+  readonly #waysOut: WaysOut;
   #calmLooks = 0;
   /** When the node last stepped aside, and for how long at least. */
   #last: { readonly atMs: number; readonly forMs: number; readonly repeats: number } | undefined;
@@ -110,7 +113,9 @@ export class CutOff {
   constructor(
     private readonly env: ControlEnv,
     private readonly parts: CutOffParts,
-  ) {}
+  ) {
+    this.#waysOut = new WaysOut(env);
+  }
 
   /** Called at every tick. */
   look(links: Links): void {
@@ -136,14 +141,18 @@ export class CutOff {
     this.#setAside(true);
   }
 
-  /** The coordinator's probe tests only the way to this node. The ways from it are tested by its own links. */
-  #mayReturn({ alive, current }: Links, isPresent: boolean, nowMs: number): boolean {
+  /** The coordinator's probe tests only the way to this node. It tests the ways out itself. */
+  #mayReturn(links: Links, isPresent: boolean, nowMs: number): boolean {
     const { atMs = 0, forMs = 0 } = this.#last ?? {};
     if (isPresent) return nowMs - atMs >= UNNOTICED_MS_MAX + this.parts.ttlMs;
-    const { unreachable, unanswered = [] } = this.parts.member.copies;
-    // A node that was given up has no links, so no response would ever come.
-    const failing = current.away.includes(this.parts.self) ? [...unreachable, ...unanswered] : unreachable;
-    return nowMs - atMs >= forMs && !failing.some((name) => alive.has(name));
+    if (nowMs - atMs < forMs) return false;
+    const { self, member, recordOf } = this.parts;
+    const { unreachable, unanswered = [] } = member.copies;
+    if (links.current.away.includes(self))
+      return ![...unreachable, ...unanswered].some((name) => links.alive.has(name));
+    // A node that was given up has no links that could fail.
+    const members = presentIn(links).flatMap((name) => recordOf(name) ?? []);
+    return this.#waysOut.areOpen(members, atMs + forMs);
   }
 
   #setAside(isAside: boolean): void {

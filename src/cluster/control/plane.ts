@@ -133,7 +133,12 @@ export class ControlPlane {
       alive: this.#leases.alive,
       presentMember: (name) => this.#presentMember(name),
     });
-    this.#cutOff = new CutOff(env, { self: options.name, ttlMs: options.ttlMs, member: this.member });
+    this.#cutOff = new CutOff(env, {
+      self: options.name,
+      ttlMs: options.ttlMs,
+      member: this.member,
+      recordOf: (name) => this.#presentMember(name),
+    });
     this.stopPermit = new StopPermit(env, {
       self: options.name,
       member: this.member,

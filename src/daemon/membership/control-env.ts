@@ -7,7 +7,7 @@ import type { NativeArena } from '../../store/index.js';
 import { monotonicMs } from '../../system/clock.js';
 import { logClusterEvent } from '../log/cluster-events.js';
 import type { Logger } from '../log/log.js';
-import { type Prober, probeMember } from './probe.js';
+import { connectsTo, type Prober, probeMember } from './probe.js';
 
 export interface ControlEnvParts
   extends Required<Pick<ControlEnv, 'adopt' | 'misplaced' | 'figures' | 'slowedWrites'>> {
@@ -57,6 +57,7 @@ export function daemonControlEnv(parts: ControlEnvParts): ControlEnv {
         done(result);
       });
     },
+    connects: ({ address }, timeoutMs, done) => void connectsTo(address, timeoutMs).then(done),
     whySilent: (name) => failures.get(name),
     workerBeat: () => Math.max(0, ...arena.pulses().map(({ beat }) => beat)),
     setQuotas: (quotas) => arena.setQuotas(quotas.map(storeQuotaOf)),

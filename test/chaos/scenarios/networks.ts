@@ -4,7 +4,7 @@ import type { Stage } from '../../../rig/chaos/stage.js';
 import { around, type Way } from '../../../rig/chaos/ways.js';
 import { NETWORK, type Scenario } from '../scenario.js';
 
-/** A node steps aside after 5 s at most, and asks for a lease again 5 s later. */
+/** A node steps aside after 5 s at most, and may ask for a lease again 5 s later. */
 const FIREWALL_MS = 15_000;
 
 const portOf = ({ cluster }: Stage, name: string): number => Number(cluster.node(name).address.split(':').at(-1));
@@ -14,6 +14,8 @@ async function stepsAside(stage: Stage, victim: string, ways: readonly Way[]): P
   const topologies = stage.cluster.node(victim).log.filter(({ event }) => event === 'topology');
   const away = [...new Set(topologies.flatMap(({ away }) => away as string[]))].join(', ');
   if (away !== victim) stage.complain(`only ${victim} should have been away, but these were: ${away}`);
+  const times = stage.cluster.node(victim).log.filter(({ event }) => event === 'cut-off').length;
+  if (times > 1) stage.complain(`${victim} came back behind the firewall, and stepped aside ${times} times`);
 }
 
 export const networks: readonly Scenario[] = [

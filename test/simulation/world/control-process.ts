@@ -37,7 +37,7 @@ interface WorkerState {
 
 /** The world, as its control processes see it. */
 export interface ControlledWorld
-  extends Pick<SimWorld, 'mutations' | 'schedule' | 'registry' | 'violation' | 'probe' | 'beginRelaying'> {
+  extends Pick<SimWorld, 'mutations' | 'schedule' | 'registry' | 'violation' | 'probe' | 'connects' | 'beginRelaying'> {
   readonly options: Pick<WorldOptions, 'rf' | 'onPartition' | 'ttlMs' | 'graceMs' | 'region' | 'hasQuotas'>;
 }
 
@@ -332,6 +332,7 @@ export class ControlProcess {
         const take = node.world.mutations.has('slowIsDead') ? impatient(done, () => node.monoMs) : done;
         node.world.probe(node.name, member, timeoutMs, this.#guarded(take));
       },
+      connects: (member, timeoutMs, done) => node.world.connects(node.name, member, timeoutMs, this.#guarded(done)),
       workerBeat: () => Math.max(0, ...node.workers.map((worker) => this.#beatOf(worker))),
       setFence: (deadlineMs) => node.setFence(deadlineMs),
       setQuotas: (quotas) => node.arena.setQuotas(quotas.map(storeQuotaOf)),

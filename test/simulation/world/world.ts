@@ -287,6 +287,25 @@ export class World implements SimWorld {
     }
   }
 
+  connects(from: string, { address }: MemberRecord, timeoutMs: number, done: (isOpen: boolean) => void): void {
+    let isOver = false;
+    const end = (isOpen: boolean): void => {
+      if (isOver) return;
+      isOver = true;
+      attempt.cancel();
+      done(isOpen);
+    };
+    const attempt = this.network.connect(from, address, {
+      failed: () => end(false),
+      opened: (connection) => {
+        connection.close();
+        end(true);
+        return { received: () => {}, lost: () => {} };
+      },
+    });
+    this.schedule.after(timeoutMs, () => end(false));
+  }
+
   /** Asks a worker of a node for its identity, like the coordinator does. The time holds for each round trip. */
   probe(from: string, member: MemberRecord, timeoutMs: number, done: (result: ProbeResult) => void): void {
     let isOver = false;
