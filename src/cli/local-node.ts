@@ -2,8 +2,6 @@
  * Lets a command on a node's machine connect by that node's configuration: at its address, with its certificate, and as
  * the nodes' own user. That grants nothing new, since whoever can read these files could run a node with them.
  */
-import { once } from 'node:events';
-import { connect } from 'node:net';
 import { SEEDS_DEFAULT } from '../client/connection/seeds.js';
 import {
   Certificates,
@@ -15,8 +13,9 @@ import {
   ownCredentials,
   silentLog,
 } from '../daemon/index.js';
-import { formatHostPort, type HostPort, isLoopback, isWildcard, parseHostPort } from '../formats/addresses.js';
+import { formatHostPort, isLoopback, isWildcard, parseHostPort } from '../formats/addresses.js';
 import { namesTls, readVariables, tlsOf, VARIABLES, type Variables } from '../system/environment.js';
+import { isListening } from '../system/ports.js';
 import { secretsAt } from './stored-secret.js';
 
 /** A machine accepts or refuses its own connections at once, unless a firewall drops them. */
@@ -39,12 +38,13 @@ export async function accessBy(file: string, given: Variables & { readonly tls?:
   const { host, port } = config.listen;
   if (port === 0) throw new ConfigError(`file ${file}: the node takes any free port, so name it with --seeds`);
   const own = formatHostPort({ host: isWildcard(host) ? '127.0.0.1' : host, port });
-  if (!isNamed && own !== SEEDS_DEFAULT && (await isListening(SEEDS_DEFAULT))) return {};
+  if (!isNamed && own !== SEEDS_DEFAULT && (await isListening(parseHostPort(SEEDS_DEFAULT), PROBE_MS_MAX))) return {};
   const credentials = {
     ...(!given.tls && !namesTls(given) && certificatesOf(config)),
     ...(given.user === undefined && (await loginOf(config))),
   };
-  const others = isLoopback(host) || (await isListening(own)) ? [] : await memberAddresses(config);
+  const others =
+    isLoopback(host) || (await isListening(parseHostPort(own), PROBE_MS_MAX)) ? [] : await memberAddresses(config);
   return { ...credentials, seeds: [...new Set([own, ...others])].join() };
 }
 
@@ -75,14 +75,4 @@ async function memberAddresses(config: Config): Promise<string[]> {
     // The command reports that this machine's node does not respond, and `henge doctor` examines the registry.
     return [];
   }
-}
-
-function isListening(address: string): Promise<boolean> {
-  const socket = connect(parseHostPort(address) as HostPort);
-  return once(socket, 'connect', { signal: AbortSignal.timeout(PROBE_MS_MAX) })
-    .then(
-      () => true,
-      () => false,
-    )
-    .finally(() => socket.destroy());
 }

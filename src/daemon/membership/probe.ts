@@ -2,10 +2,7 @@
  * Asks another node whether it lives, over its data port, where a worker responds. Each question opens a connection of
  * its own: a node that accepts no connection does not serve.
  */
-import { once } from 'node:events';
-import { connect } from 'node:net';
 import { type MemberRecord, PROBE_MS_MIN, ProbeResponse, type ProbeResult } from '../../cluster/index.js';
-import { parseHostPort } from '../../formats/addresses.js';
 import { Opcode, reasonOf, requestFrame } from '../../protocol/index.js';
 import type { NativeCertificates } from '../../store/index.js';
 import { dialPeer, TIMED_OUT } from '../auth/peer-dial.js';
@@ -41,20 +38,5 @@ export async function probeMember(
     if (cause?.code === 'ECONNREFUSED') return 'refused';
     if (cause !== undefined && cause.message !== TIMED_OUT) onFailure?.(reasonOf(cause));
     return 'silent';
-  }
-}
-
-/** Whether a connection to the address opens in time. Nothing is sent on it. */
-export async function connectsTo(address: string, timeoutMs: number): Promise<boolean> {
-  const target = parseHostPort(address);
-  if (target === undefined) return false;
-  const socket = connect(target);
-  try {
-    await once(socket, 'connect', { signal: AbortSignal.timeout(timeoutMs) });
-    return true;
-  } catch {
-    return false;
-  } finally {
-    socket.destroy();
   }
 }

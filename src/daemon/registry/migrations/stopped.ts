@@ -2,9 +2,9 @@
  * Makes sure that no node of a cluster runs. Leases alone do not show that: a node that is cut off from the registry
  * serves without one, and so do the workers of a dead daemon. So the members' data ports are tried too.
  */
-import { connect } from 'node:net';
 import { LAPSE_SLACK_MS, MemberRecord } from '../../../cluster/index.js';
 import { parseHostPort } from '../../../formats/addresses.js';
+import { isListening } from '../../../system/ports.js';
 import { until } from '../../../system/until.js';
 import { ConfigError } from '../../config/config.js';
 import type { Records } from './dry-run.js';
@@ -26,7 +26,8 @@ export async function refuseRunningNodes(
   { ignoresPorts }: { readonly ignoresPorts?: boolean | undefined },
 ): Promise<void> {
   const members = (await membersIn(registry)).filter(({ wanted }) => wanted !== 'gone');
-  const responses = ignoresPorts ? [] : await Promise.all(members.map(({ address }) => isListening(address)));
+  const isOpen = ({ address }: MemberRecord) => isListening(parseHostPort(address), CONNECT_MS_MAX);
+  const responses = ignoresPorts ? [] : await Promise.all(members.map(isOpen));
   const listening = members.filter((_, at) => responses[at]);
   let names: string[] = [];
   const areStopped = async (): Promise<boolean> => {
@@ -48,17 +49,4 @@ export async function refuseRunningNodes(
     `members of the cluster in ${registry.location} have no lease, but their ports are open (${places}): ` +
       'stop them, or add --ignore-ports if other programs listen there',
   );
-}
-
-function isListening(address: string): Promise<boolean> {
-  const target = parseHostPort(address);
-  if (target === undefined) return Promise.resolve(false);
-  return new Promise((resolve) => {
-    const socket = connect({ ...target, timeout: CONNECT_MS_MAX });
-    const end = (isOpen: boolean) => (): void => {
-      socket.destroy();
-      resolve(isOpen);
-    };
-    socket.on('connect', end(true)).on('error', end(false)).on('timeout', end(false));
-  });
 }
