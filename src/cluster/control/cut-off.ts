@@ -141,7 +141,7 @@ export class CutOff {
     this.#setAside(true);
   }
 
-  /** The coordinator's probe tests only the way to this node. It tests the ways out itself. */
+  /** The coordinator's probe tests only inbound connections, so this node tests its outbound ones. */
   #mayReturn(links: Links, isPresent: boolean, nowMs: number): boolean {
     const { atMs = 0, forMs = 0 } = this.#last ?? {};
     if (isPresent) return nowMs - atMs >= UNNOTICED_MS_MAX + this.parts.ttlMs;

@@ -57,7 +57,7 @@ export interface ControlEnv {
 
   /** Asks a worker of the member's node, over its data port. Each round trip has `timeoutMs`. */
   probe(member: MemberRecord, timeoutMs: number, done: (result: ProbeResult) => void): void;
-  /** Opens a connection to the member's data port, and closes it without a word. */
+  /** Opens a connection to the member's data port, and closes it without sending anything. */
   connects(member: MemberRecord, timeoutMs: number, done: (isOpen: boolean) => void): void;
   /** For operators: why the last probe of this member counted as silence, if it did not time out. */
   whySilent?(name: string): string | undefined;
