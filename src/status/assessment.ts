@@ -267,9 +267,11 @@ export function cutLinksOf(topology: AssessedTopology, observed: Observations): 
 }
 
 function linkFindings({ named, unnamed, slots: slotsInAll }: Links, mayStop: boolean): ClusterFinding[] {
+  const common = named[0]?.nodes.filter((name) => named.every(({ nodes }) => nodes.includes(name))) ?? [];
+  const candidate = common.length === 1 ? common[0] : 'one of the two';
   // Without replicas, or while some are absent or behind, a node may have the last copy of its items.
   const otherwise = mayStop
-    ? ', or stop one of the two, whose slots then fail over without the writes that the other lacks'
+    ? `, or stop ${candidate}, whose slots then fail over without the writes that the other lacks`
     : '';
   const remedy = `Mend the network between them${otherwise}.`;
   const findings = named.map(({ nodes, isBothWays, slots, noQuorumSlots }): ClusterFinding => {

@@ -45,6 +45,12 @@ it('with three copies a cut link leaves a quorum, and with one nobody is told to
   expect(assessed(told, 1).findings).toMatchObject([{ remedy: 'Mend the network between them.' }]);
 });
 
+it('only the node at the end of all cut links is offered for a stop', () => {
+  const { findings } = assessed({ a: {}, b: {}, c: { unreachable: ['a', 'b'] } });
+  const remedies = findings.filter(({ code }) => code === 'cut-link').map(({ remedy }) => remedy);
+  expect(remedies).toEqual(Array(2).fill(expect.stringContaining('or stop c, ')));
+});
+
 it.each<Told>([{ state: 'returning' }, { state: 'away' }, { overload: { full: ['replication'] } }])(
   'nobody is told to stop a node beside a member with %j',
   (c) => {
