@@ -76,7 +76,7 @@ export async function openParts(
     arena.close(arena.origin === 'warm');
     throw stop.reason;
   }
-  health.starting(`waiting for the lease of an earlier process named ${config.name} to end`);
+  health.starting(`claiming the name ${config.name}, which waits for the lease of any earlier process to end`);
   // The name is claimed after the memory is open: checking a memory can take longer than a lease lasts.
   const retry = boundedRetry(log, health);
   const lease = await retry(() => claimName(registry, config, arena.incarnation));
