@@ -245,6 +245,11 @@ export const AliveRecord = z.object({
   /** Present members that have responded to nothing for half a lease, and those that have sent nothing. */
   unanswered: Names.exactOptional(),
   unheard: Names.exactOptional(),
+  /**
+   * It wants to join, and has not opened connections to half of the members (control/ways-out.ts). Lists those that it
+   * failed to dial; empty while the first dials run.
+   */
+  undialled: Names.exactOptional(),
   /** Some of its replicas are too far behind their leader to serve `nearest` reads. */
   isLagging: z.boolean().exactOptional(),
   /** Missing while no link in the cluster is slow and nobody is demoted. */

@@ -26,7 +26,7 @@ export interface NodeFacts {
   readonly hasLease: boolean;
   /** This node as the topology lists it; undefined while it is not a member. */
   readonly self: TopologyMember | undefined;
-  /** The node has stepped aside because it is cut off from most members. */
+  /** The node has stepped aside or cannot join, because it is cut off from most members. */
   readonly isCutOff?: boolean;
   /** Names of the members. */
   readonly members?: readonly string[];

@@ -19,6 +19,7 @@ import {
   CHANNEL_WORLDS,
   clearWorldOf,
   FORWARDING_WORLDS,
+  firewallWorldOf,
   QUORUM_WORLDS,
   quorumWorldOf,
   tagWorldOf,
@@ -56,6 +57,7 @@ const WORLD_OF: Partial<Record<Mutation, Omit<RunOptions, 'seed'>>> = {
   standInsSuffice: QUORUM_WORLDS['a replica set is killed'],
   refusalAlone: QUORUM_WORLDS['a leader dies with writes that only it has'],
   replacedLeaderVotes: QUORUM_WORLDS['a replica set is split off'],
+  joinsUndialled: { ...firewallWorldOf(0), faults: ['outbound blocked'] },
   hastyStop: FORWARDING_WORLDS['whose nodes stop'],
 };
 const QUORUM_BUGS: ReadonlySet<Mutation> = new Set(['standInsSuffice', 'refusalAlone', 'replacedLeaderVotes']);

@@ -2,8 +2,9 @@
  * The members that the cluster should have. Pure.
  *
  * A node joins only if the cluster has room for it (capacity.ts), and the coordinator reaches it: otherwise the change
- * would never end, and clients would ask the node in vain. A node that comes back under the name of a member that is
- * gone waits until the list is rid of that name, and joins like a new one.
+ * would never end, and clients would ask the node in vain. It must also be able to dial the members (ways-out.ts), or
+ * its writes would reach no replica. A node that comes back under the name of a member that is gone waits until the
+ * list is rid of that name, and joins like a new one.
  */
 import type { BaseMember, MemberRecord } from '../records.js';
 import { refusalsOf } from './capacity.js';
@@ -38,14 +39,20 @@ const reachedNewcomers = (state: ClusterState): readonly MemberRecord[] =>
 export const fitnessOf = ({ round }: Pick<ClusterInput, 'round'>, name: string): Fitness | undefined =>
   round?.examined.get(name)?.fitness;
 
-/** For operators: why nodes that want to join are refused, or out of the coordinator's reach. */
+/** For operators: why nodes that want to join are refused, cannot dial out, or are out of the coordinator's reach. */
 export function whyNotJoining(state: ClusterState, whySilent: (name: string) => string | undefined): readonly string[] {
   const silent = newcomers(state).flatMap(({ name, address }) => {
     const fitness = fitnessOf(state, name) ?? 'fit';
     const why = fitness === 'refused' ? 'connection refused' : (whySilent(name) ?? 'no answer');
     return fitness === 'fit' ? [] : [`cannot reach ${name} at ${address}: ${why}`];
   });
-  return [...[...refusedNodes(state)].map(([name, why]) => `${name} cannot join: ${why}`), ...silent];
+  const refused = [...refusedNodes(state)].map(([name, why]) => `${name} cannot join: ${why}`);
+  const blocked = [...state.alive.values()].flatMap(({ name, undialled = [] }) => {
+    if (undialled.length === 0 || isAmong(state.members, name)) return [];
+    const targets = undialled.map((target) => `${target} at ${state.records.get(target)?.address}`).join(', ');
+    return [`${name} cannot join: it cannot open connections to ${targets}; check firewalls and routes`];
+  });
+  return [...refused, ...blocked, ...silent];
 }
 
 /** The reasons why nodes do not fit into the cluster, by name. */
@@ -57,9 +64,13 @@ export const refusedNodes = (state: ClusterState): ReadonlyMap<string, string> =
  * arena differs from its record waits until the record is updated, or it would seem to have lost its copies.
  */
 function applicants({ placement, members, records, alive }: ClusterState): readonly MemberRecord[] {
+  const isReady = ({ name, incarnation }: MemberRecord): boolean => {
+    const report = alive.get(name);
+    return report?.incarnation === incarnation && report.undialled === undefined;
+  };
   return [...records.values()]
     .filter(({ name, wanted }) => wanted === 'in' && !isAmong(placement.base, name))
-    .filter(({ name, incarnation }) => alive.get(name)?.incarnation === incarnation || isAmong(members, name));
+    .filter((record) => isReady(record) || isAmong(members, record.name));
 }
 
 const textOf = (members: readonly BaseMember[]): string =>

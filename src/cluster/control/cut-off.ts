@@ -17,11 +17,10 @@
 
 import { backoffMs } from '../../protocol/index.js';
 import { confirmationMs } from '../health/timeouts.js';
-import { type AliveRecord, type EpochRecord, type MemberRecord, participantsOf } from '../records.js';
+import { type AliveRecord, type EpochRecord, participantsOf } from '../records.js';
 import type { ControlEnv } from './env.js';
 import type { Member } from './member.js';
 import { Silence } from './silence.js';
-import { WaysOut } from './ways-out.js';
 
 /** Reports of a node that has just restarted are outdated for up to two seconds. */
 const CONFIRM_MS = 4_000;
@@ -96,7 +95,6 @@ export interface CutOffParts {
   readonly self: string;
   readonly ttlMs: number;
   readonly member: Pick<Member, 'copies' | 'stepAside'>;
-  readonly recordOf: (name: string) => MemberRecord | undefined;
 }
 
 // Stryker disable all: the rest is no pure decision.
@@ -104,7 +102,6 @@ export class CutOff {
   /** The node has stepped aside, and has not been taken back yet. */
   isOut = false;
   readonly #confirmation = new Silence();
-  readonly #waysOut: WaysOut;
   #calmLooks = 0;
   /** When the node last stepped aside, and for how long at least. */
   #last: { readonly atMs: number; readonly forMs: number; readonly repeats: number } | undefined;
@@ -113,9 +110,7 @@ export class CutOff {
   constructor(
     private readonly env: ControlEnv,
     private readonly parts: CutOffParts,
-  ) {
-    this.#waysOut = new WaysOut(env);
-  }
+  ) {}
 
   /** Called at every tick. */
   look(links: Links): void {
@@ -146,13 +141,10 @@ export class CutOff {
     const { atMs = 0, forMs = 0 } = this.#last ?? {};
     if (isPresent) return nowMs - atMs >= UNNOTICED_MS_MAX + this.parts.ttlMs;
     if (nowMs - atMs < forMs) return false;
-    const { self, member, recordOf } = this.parts;
-    const { unreachable, unanswered = [] } = member.copies;
-    if (links.current.away.includes(self))
-      return ![...unreachable, ...unanswered].some((name) => links.alive.has(name));
-    // A node that was given up has no links that could fail.
-    const members = presentIn(links).flatMap((name) => recordOf(name) ?? []);
-    return this.#waysOut.areOpen(members, atMs + forMs);
+    // A node that was given up has no links, and is tested like any newcomer (ways-out.ts).
+    if (!links.current.away.includes(this.parts.self)) return true;
+    const { unreachable, unanswered = [] } = this.parts.member.copies;
+    return ![...unreachable, ...unanswered].some((name) => links.alive.has(name));
   }
 
   #setAside(isAside: boolean): void {

@@ -49,6 +49,7 @@ export interface MemberOptions {
   readonly demotesSlowNodes?: boolean;
   readonly cluster?: string;
   readonly hasReplicas: () => boolean;
+  readonly undialled: () => AliveRecord['undialled'];
   /** Whether this node is a member. Members refuse a stranger's probes, so it would take all of them for dead. */
   readonly mayCoordinate: () => boolean;
   /** This node's lease has begun, or was lost. In both cases other leases may have changed unnoticed. */
@@ -195,6 +196,7 @@ export class Member {
     const isClockOff = hasReplicas() && this.isClockOff;
     const suspicions = { rebuttals: this.#rebuttals, ...(this.#suspects.length > 0 && { suspects: this.#suspects }) };
     const demotions = this.options.demotesSlowNodes === false ? [DEMOTION] : [DEMOTION, AUTO_DEMOTION];
+    const undialled = this.options.undialled();
     return {
       name,
       incarnation,
@@ -204,6 +206,7 @@ export class Member {
       ...(this.#values && { values: this.#values }),
       ...holdings,
       ...suspicions,
+      ...(undialled && { undialled }),
       isResting: this.#isResting,
       ...(this.#stopClaim !== undefined && { stopClaim: this.#stopClaim }),
       isStarting: false,

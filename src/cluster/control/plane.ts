@@ -51,6 +51,7 @@ import { isRelieved, reliefMsMax } from './relief.js';
 import { Restorer } from './restorer.js';
 import { StopPermit } from './stop-permit.js';
 import { succession } from './succession.js';
+import { WaysOut } from './ways-out.js';
 
 /** Lease TTLs before a member that was never seen can be declared dead; the grace period if it never started. */
 const TIMEOUT_TTLS = 2;
@@ -81,6 +82,7 @@ export class ControlPlane {
   readonly #prober: Prober;
   readonly #refusals: Refusals;
   readonly #cutOff: CutOff;
+  readonly #waysOut: WaysOut;
   readonly #restorer: Restorer;
   readonly #awaySinceMs = new Map<string, number>();
   readonly #outsiders = new Outsiders();
@@ -120,10 +122,12 @@ export class ControlPlane {
     this.#leases = new Leases(env.monoMs());
     this.loneWrites = new LoneWrites(env, options.name);
     this.#prober = new Prober(env);
+    this.#waysOut = new WaysOut(env, () => this.member.step());
     this.member = new Member(env, {
       ...options,
       cluster: topology.value.cluster,
       hasReplicas: () => this.#rf > 1,
+      undialled: () => this.#waysOut.undialled,
       mayCoordinate: () => this.isMember,
       onLease: (hasLease) => this.#onLease(hasLease),
     });
@@ -133,12 +137,7 @@ export class ControlPlane {
       alive: this.#leases.alive,
       presentMember: (name) => this.#presentMember(name),
     });
-    this.#cutOff = new CutOff(env, {
-      self: options.name,
-      ttlMs: options.ttlMs,
-      member: this.member,
-      recordOf: (name) => this.#presentMember(name),
-    });
+    this.#cutOff = new CutOff(env, { self: options.name, ttlMs: options.ttlMs, member: this.member });
     this.stopPermit = new StopPermit(env, {
       self: options.name,
       member: this.member,
@@ -243,9 +242,9 @@ export class ControlPlane {
     return refusedNodes(this.state).get(this.options.name);
   }
 
-  /** This node has stepped aside because it is cut off from most members, and is not back yet. */
+  /** This node is cut off from most members: it has stepped aside and is not back yet, or cannot join. */
   get isCutOff(): boolean {
-    return this.#cutOff.isOut;
+    return this.#cutOff.isOut || this.#waysOut.undialled?.some((name) => this.alive.has(name)) === true;
   }
 
   /** Some member has a lease. Without one nobody coordinates, and new nodes wait to succeed them. */
@@ -339,7 +338,8 @@ export class ControlPlane {
 
   #onAlive(name: string, { value, revision }: RegistryRecord): void {
     const parsed = AliveRecord.safeParse(value);
-    this.#leases.noteStarting(name, parsed.data?.isStarting === true, this.env.monoMs());
+    const isDialling = parsed.data?.undialled?.length === 0;
+    this.#leases.noteStarting(name, parsed.data?.isStarting === true || isDialling, this.env.monoMs());
     // A node that bootstrapped a second cluster in this registry has epochs of its own, and is about to stop.
     const isOurs = [undefined, this.#topology.cluster].includes(parsed.data?.cluster);
     if (parsed.success && isOurs && !parsed.data.isStarting) this.#leases.leased(parsed.data, this.env.monoMs());
@@ -363,6 +363,7 @@ export class ControlPlane {
   }
 
   #tick(): void {
+    this.#testWaysOut();
     this.member.step();
     this.#cutOff.look(this.#links);
     this.#judgeHealth();
@@ -372,6 +373,14 @@ export class ControlPlane {
     const isIdle = this.#isSettled || !this.isCoordinator;
     const idleTickMs = Math.max(TICK_MS, Math.min(IDLE_TICK_MS, this.options.ttlMs / TICKS_PER_LEASE));
     this.#timer = this.env.setTimer(untilBeat(isIdle ? idleTickMs : TICK_MS, this.env.monoMs()), () => this.#tick());
+  }
+
+  /** With one copy of everything, a leader needs no link to serve its slots. */
+  #testWaysOut(): void {
+    const { memberRecords } = this.records;
+    const mustDial = this.#rf > 1 && !this.isMember && memberRecords.get(this.options.name)?.wanted === 'in';
+    const present = mustDial ? [...memberRecords.keys()].flatMap((name) => this.#presentMember(name) ?? []) : [];
+    this.#waysOut.test(present.filter(({ address }) => address !== ''));
   }
 
   #judgeHealth(): void {
@@ -386,6 +395,8 @@ export class ControlPlane {
     if (text === this.#shownView) return;
     this.#shownView = text;
     this.#progress.notice(this.#snapshot);
+    // The alive record must not report an epoch without this node before it reports the dials.
+    this.#testWaysOut();
     this.env.adopt(view);
   }
 

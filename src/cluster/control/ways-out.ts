@@ -1,31 +1,60 @@
 /**
- * Tests whether a node without links could open them. Members close the connections of a node that was given up, so
- * only the opening of a connection tells a firewall from that refusal.
+ * Tests whether a node that wants to join can dial the members (docs/internals/replication.md, rule 29). The
+ * coordinator's probe tests only the other direction. Members close the connections of a non-member, so only the
+ * opening of a connection tells a firewall from that refusal.
  */
 
-import { UNMEASURED_PROBE_MS } from '../health/timeouts.js';
 import type { MemberRecord } from '../records.js';
 import type { ControlEnv } from './env.js';
 
+/** TCP sends a lost SYN again after 1 s and after 3 s, so a full or lossy link passes. */
+const DIAL_MS_MAX = 4_000;
+const REDIAL_MS = 1_000;
+
+interface Dial {
+  /** That of the last attempt that has ended. */
+  result: 'unknown' | 'open' | 'failed';
+  dueAtMs: number;
+}
+
 export class WaysOut {
-  #triedAtMs = Number.NEGATIVE_INFINITY;
-  /** When the last round began in which at most half of the dials failed. */
-  #openAtMs = Number.NEGATIVE_INFINITY;
+  #members: readonly MemberRecord[] = [];
+  /** By address. */
+  #dials = new Map<string, Dial>();
 
-  constructor(private readonly env: Pick<ControlEnv, 'connects' | 'monoMs'>) {}
+  constructor(
+    private readonly env: Pick<ControlEnv, 'connects' | 'monoMs'>,
+    private readonly onResult: () => void,
+  ) {}
 
-  /** Whether a round that began at `sinceMs` or later has succeeded. If not, begins the next one when that is due. */
-  areOpen(members: readonly MemberRecord[], sinceMs: number): boolean {
-    if (members.length === 0 || this.#openAtMs >= sinceMs) return true;
+  /** For the alive record, whose field of this name explains the values. */
+  get undialled(): readonly string[] | undefined {
+    const having = (result: Dial['result']): string[] =>
+      this.#members.filter(({ address }) => this.#dials.get(address)?.result === result).map(({ name }) => name);
+    if (2 * having('open').length >= this.#members.length) return undefined;
+    const failed = having('failed');
+    return 2 * failed.length > this.#members.length ? failed : [];
+  }
+
+  /** Dials these members until half of them were reached, and forgets all others. */
+  test(members: readonly MemberRecord[]): void {
+    const known = this.#dials;
+    this.#members = members;
+    this.#dials = new Map(
+      members.map(({ address }) => [address, known.get(address) ?? { result: 'unknown', dueAtMs: 0 }]),
+    );
+    if (this.undialled === undefined) return;
+    for (const member of members) this.#dial(member, this.#dials.get(member.address) as Dial);
+  }
+
+  #dial(member: MemberRecord, dial: Dial): void {
     const nowMs = this.env.monoMs();
-    if (nowMs - this.#triedAtMs < UNMEASURED_PROBE_MS) return false;
-    this.#triedAtMs = nowMs;
-    let opened = 0;
-    for (const member of members) {
-      this.env.connects(member, UNMEASURED_PROBE_MS, (isOpen) => {
-        if (isOpen && 2 * ++opened >= members.length) this.#openAtMs = nowMs;
-      });
-    }
-    return false;
+    if (nowMs < dial.dueAtMs) return;
+    dial.dueAtMs = Number.POSITIVE_INFINITY;
+    this.env.connects(member, DIAL_MS_MAX, (isOpen) => {
+      dial.result = isOpen ? 'open' : 'failed';
+      if (!isOpen) dial.dueAtMs = nowMs + REDIAL_MS;
+      this.onResult();
+    });
   }
 }

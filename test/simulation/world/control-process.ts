@@ -332,7 +332,10 @@ export class ControlProcess {
         const take = node.world.mutations.has('slowIsDead') ? impatient(done, () => node.monoMs) : done;
         node.world.probe(node.name, member, timeoutMs, this.#guarded(take));
       },
-      connects: (member, timeoutMs, done) => node.world.connects(node.name, member, timeoutMs, this.#guarded(done)),
+      connects: (member, timeoutMs, done) => {
+        if (node.world.mutations.has('joinsUndialled')) done(true);
+        else node.world.connects(node.name, member, timeoutMs, this.#guarded(done));
+      },
       workerBeat: () => Math.max(0, ...node.workers.map((worker) => this.#beatOf(worker))),
       setFence: (deadlineMs) => node.setFence(deadlineMs),
       setQuotas: (quotas) => node.arena.setQuotas(quotas.map(storeQuotaOf)),

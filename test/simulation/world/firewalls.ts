@@ -1,7 +1,7 @@
 /**
  * One-way partitions that last: a firewall drops the connections to one node, or those that it opens. That may
- * include its way to the registry. It must be away within `failoverMs`, and no other member may become away
- * (docs/internals/replication.md, rule 29).
+ * include its way to the registry. It must be away within `failoverMs` and stay out, also after it was given up.
+ * No other member may become away (docs/internals/replication.md, rule 29).
  */
 
 import type { Random } from '../../../rig/random.js';
@@ -15,8 +15,6 @@ const LOOK_MS = 100;
 
 export class Firewalls {
   #hasStruck = false;
-  /** A node that was given up cannot test its links, so it joins again, and must then fail over again. */
-  #strangerAtMs = 0;
 
   constructor(
     private readonly world: World,
@@ -49,12 +47,10 @@ export class Firewalls {
     const { world } = this;
     const tookMs = world.schedule.nowMs - sinceMs;
     const failoverMs = failoverMsOf(world.options.ttlMs, world.options.onPartition === 'fence');
-    if (world.view.members.every(({ name }) => name !== victim)) this.#strangerAtMs = world.schedule.nowMs;
-    const listedMs = world.schedule.nowMs - Math.max(sinceMs, this.#strangerAtMs);
     const present = world.view.members.filter(({ state }) => state === 'in').map(({ name }) => name);
     const evicted = world.nodes.find(({ name }) => name !== victim && !present.includes(name));
     if (evicted !== undefined) world.violation(`${evicted.name} is evicted, although ${victim} is cut off`);
-    else if (listedMs > failoverMs && present.includes(victim)) world.violation(`${victim} is cut off, and still in`);
+    else if (tookMs > failoverMs && present.includes(victim)) world.violation(`${victim} is cut off, and still in`);
     else if (tookMs < FIREWALL_MS) world.schedule.after(LOOK_MS, () => this.#look(victim, sinceMs));
   }
 }

@@ -89,6 +89,7 @@ export const MUTATIONS = {
   refusalAlone: 'rule 23: the leader alone tells an `ifAbsent` that its key exists',
   replacedLeaderVotes: 'rule 5: a replica set that is cut off together goes on serving quorums',
   noThrottle: 'rule 46: writers may outrun a copy',
+  joinsUndialled: 'rule 29: a node joins although it cannot dial the members',
   slowIsDead: 'rule 27: a member with a lease leaves beside a dead one if it answers its probe late',
   sealShort: 'rule 33: a seal is opened after 15 ms, however long the round trip is',
   demotedAtOnce: 'rule 30: a demoted node loses its slots without a hand-over',

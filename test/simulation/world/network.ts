@@ -122,6 +122,13 @@ export class Network {
     };
   }
 
+  outcomeOfDial(from: string, address: string): 'open' | 'refused' | 'dropped' {
+    const to = hostOf(address);
+    const isCut = [`${from}>${to}`, `${to}>${from}`].some((way) => this.#directions.get(way)?.isCut);
+    if (isCut || this.#blocked.has(`${from}>${to}`)) return 'dropped';
+    return this.#listeners.has(address) ? 'open' : 'refused';
+  }
+
   /** Whether packets between two hosts are dropped, in either direction. */
   isCut(a: string, b: string): boolean {
     return [`${a}>${b}`, `${b}>${a}`].some(

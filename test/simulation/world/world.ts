@@ -287,23 +287,11 @@ export class World implements SimWorld {
     }
   }
 
+  /** Nothing is sent on such a connection, so it opens without packets, and at once. */
   connects(from: string, { address }: MemberRecord, timeoutMs: number, done: (isOpen: boolean) => void): void {
-    let isOver = false;
-    const end = (isOpen: boolean): void => {
-      if (isOver) return;
-      isOver = true;
-      attempt.cancel();
-      done(isOpen);
-    };
-    const attempt = this.network.connect(from, address, {
-      failed: () => end(false),
-      opened: (connection) => {
-        connection.close();
-        end(true);
-        return { received: () => {}, lost: () => {} };
-      },
-    });
-    this.schedule.after(timeoutMs, () => end(false));
+    const outcome = this.network.outcomeOfDial(from, address);
+    if (outcome === 'dropped') this.schedule.after(timeoutMs, () => done(false));
+    else done(outcome === 'open');
   }
 
   /** Asks a worker of a node for its identity, like the coordinator does. The time holds for each round trip. */

@@ -146,6 +146,14 @@ test.each<[Situation, RegExp]>([
   expect(whyFactorWaits(stateOf(situation)) ?? 'nothing').toMatch(text);
 });
 
+test('a node that has not dialled the members does not join, and is named once its dials have failed', () => {
+  const state = stateOf({ nonMembers: 'def', reports: { d: { undialled: [] }, e: { undialled: ['a', 'b'] } } });
+  expect(queuedChanges(state)).toEqual(['f is to join']);
+  expect(whyNotJoining(state, () => undefined)).toEqual([
+    'e cannot join: it cannot open connections to a at a:1, b at b:1; check firewalls and routes',
+  ]);
+});
+
 test('the coordinator names the nodes that it refuses or does not reach', () => {
   const probed = { d: 'refused', e: 'unfit', f: 'unfit' } as const;
   const situation = { nonMembers: 'defgh', probed, reports: { a: { membersMax: 7 } } };

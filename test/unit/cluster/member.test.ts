@@ -13,6 +13,7 @@ const OPTIONS: MemberOptions = {
   name: 'a',
   incarnation: 'memory',
   hasReplicas: () => true,
+  undialled: () => undefined,
   ttlMs: 3_000,
   isFencing: false,
   mayCoordinate: () => false,
