@@ -178,7 +178,7 @@ export const UNWRITABLE = 'the registry refuses writes, so failover and restarts
 const WARNINGS = {
   'no-lease': [
     'no lease: the registry does not answer or has dropped this node; other nodes may take over its slots',
-    ({ hasLease, isFenced }) => !hasLease && !isFenced,
+    ({ hasLease, isFenced, isCutOff }) => !hasLease && !isFenced && !isCutOff,
   ],
   'registry-unwritable': [
     ({ whyRegistryUnwritable: why }) => `${UNWRITABLE}: ${why}`,

@@ -249,7 +249,7 @@ export class ControlPlane {
 
   /** Some member has a lease. Without one nobody coordinates, and new nodes wait to succeed them. */
   get hasLivingMembers(): boolean {
-    return this.view.members.some(({ name }) => this.#leases.alive.has(name));
+    return this.view.members.some(({ name }) => this.#leases.alive.has(name) || this.#leases.starting.has(name));
   }
 
   /** Whether another node serves, and is not about to stop too. */

@@ -53,6 +53,11 @@ test('a returning member serves if it leads slots because no other node could', 
   expect(reasons({ self: { ...SELF, state: 'returning' } })).toEqual([]);
 });
 
+test('a node that gave up its lease because it is cut off does not blame the registry', () => {
+  const report = examine({ ...SERVING, isCutOff: true, hasLease: false });
+  expect(report).toMatchObject({ reasons: [{ code: 'cut-off' }], warnings: [] });
+});
+
 test('a node that serves without a lease causes a warning', () => {
   const { reasons: found, warnings } = examine({ ...SERVING, hasLease: false });
   expect(found).toEqual([]);
