@@ -7,8 +7,8 @@ import { dot, heading, line, shortened, svg, text } from './svg.js';
 
 const TOP = 64;
 const ROW = 20;
-const PLOT_LEFT = 390;
-const PLOT_WIDTH = 360;
+const PLOT_LEFT = 400;
+const PLOT_WIDTH = 320;
 /** The scale ends at 16 ×, so that one case does not flatten the others. Its label has the true ratio. */
 const DOUBLINGS_MAX = 4;
 
