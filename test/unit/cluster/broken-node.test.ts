@@ -3,10 +3,12 @@ import { afterEach, expect, it } from 'vitest';
 import { staleResponse } from '../../../src/cluster/worker/peer-frames.js';
 import { frameBytes, REQUEST_HEADER_BYTES, RESPONSE_HEADER_BYTES, Status } from '../../../src/protocol/index.js';
 import { Copies } from '../../support/copies.js';
+import { SLOTS } from '../../support/copy-node.js';
 import { seededRandom } from '../../support/seeded-random.js';
 
 const QUORUM = 1;
 const NEAREST = 2;
+const OWN_COPY = 3;
 const BROKEN = 3;
 const KEYS = Array.from({ length: 100 }, (_, index) => `key:${index}`);
 
@@ -23,6 +25,17 @@ function spoilFrames(bytes: Buffer, random: () => number): Buffer {
     spoilt.fill(random() < 0.5 ? 0xff : Math.floor(random() * 256), from, Math.min(from + 8, spoilt.length));
   }
   return spoilt;
+}
+
+function repairsInNextSecond(): number {
+  const repairs = () => copies.node(1).count('copies-differ') + copies.node(2).count('copies-differ');
+  const before = repairs();
+  copies.advance(1_000);
+  return repairs() - before;
+}
+
+function expectCopies(value: string, level: number): void {
+  for (const at of [1, 2]) for (const key of KEYS) expect(copies.get(key, { at, level })).toBe(value);
 }
 
 it('a slot is led again although a broken node named an epoch that nobody else has', () => {
@@ -50,9 +63,14 @@ it('what a broken node sends neither ends other nodes nor keeps them from servin
   }
   copies.kill(BROKEN);
   copies.change({ [BROKEN]: 'away' });
-  copies.advance(10_000);
+  copies.advance(9_000);
+  const isRepairing = repairsInNextSecond() > 0;
+
   for (const value of ['new', 'newer']) {
     for (const key of KEYS) expect(copies.set(key, value, { level: QUORUM })).toBe(Status.OK);
-    for (const at of [1, 2]) for (const key of KEYS) expect(copies.get(key, { at, level: NEAREST })).toBe(value);
+    expectCopies(value, isRepairing ? OWN_COPY : NEAREST);
   }
+  // A repair sends `nearest` reads to the leader until the next heartbeat (docs/internals/replication.md, rule 12).
+  for (let seconds = 0; repairsInNextSecond() > 0; seconds++) expect(seconds).toBeLessThan(SLOTS);
+  expectCopies('newer', NEAREST);
 });
