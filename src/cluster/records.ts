@@ -246,7 +246,7 @@ export const AliveRecord = z.object({
   unanswered: Names.exactOptional(),
   unheard: Names.exactOptional(),
   /**
-   * It wants to join, and has not opened connections to half of the members (control/ways-out.ts). Lists those that it
+   * It wants to join, and has not opened connections to all present members (control/ways-out.ts). Lists those that it
    * failed to dial; empty while the first dials run.
    */
   undialled: Names.exactOptional(),

@@ -26,7 +26,7 @@ export interface NodeFacts {
   readonly hasLease: boolean;
   /** This node as the topology lists it; undefined while it is not a member. */
   readonly self: TopologyMember | undefined;
-  /** The node has stepped aside or cannot join, because it is cut off from most members. */
+  /** The node has stepped aside or cannot join, because it is cut off from members. */
   readonly isCutOff?: boolean;
   /** Names of the members. */
   readonly members?: readonly string[];
@@ -129,7 +129,7 @@ const REASONS = {
   draining: ['draining: the node is about to stop', ({ isDraining }) => isDraining],
   'no-worker': ['no worker answers: requests to this node hang or are refused', ({ isAnswering }) => !isAnswering],
   'cut-off': [
-    'cut off from most other nodes, which lead its slots until connections to and from its data port work again',
+    'cut off from other nodes, which lead its slots until connections to and from its data port work again',
     ({ isCutOff }) => isCutOff === true,
   ],
   fenced: [

@@ -13,10 +13,11 @@ const WATCHED_MS = 4_000;
 
 test.for([
   { members: 'ab', arrival: 'joins', warning: /c cannot join: it cannot open connections to a at \S+, b at / },
+  { members: 'ab', open: 'a', arrival: 'joins', warning: /c cannot join: it cannot open connections to b at / },
   { members: 'a', arrival: 'joins', warning: /c cannot join: it cannot open connections to a at / },
   { members: 'ab', arrival: 'returns', warning: /cannot reach a/ },
   { members: 'a', arrival: 'returns', warning: /cannot reach a/ },
-])('a node that $arrival leads no slots until it can dial $members', SLOW, async (trial, { skip }) => {
+])('a node that $arrival leads no slots until it can dial $members: $warning', SLOW, async (trial, { skip }) => {
   const obstacle = obstacleToNetwork();
   skip(obstacle !== undefined, obstacle);
   const isReturn = trial.arrival === 'returns';
@@ -29,7 +30,8 @@ test.for([
   await using client = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 10_000 });
   await Promise.all(KEYS.map((key) => client.set(key, key)));
   if (isReturn) await cluster.node('c').stop();
-  const ports = [...trial.members].map((name) => Number(cluster.node(name).address.split(':')[1]));
+  const blocked = [...trial.members].filter((name) => name !== trial.open);
+  const ports = blocked.map((name) => Number(cluster.node(name).address.split(':')[1]));
   network.cut(ports.map((toPort) => ({ from: far, to: near, toPort })));
   const { log } = cluster.node('a');
   const from = log.length;

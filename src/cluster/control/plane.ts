@@ -242,7 +242,7 @@ export class ControlPlane {
     return refusedNodes(this.state).get(this.options.name);
   }
 
-  /** This node is cut off from most members: it has stepped aside and is not back yet, or cannot join. */
+  /** This node is cut off from members: it has stepped aside and is not back yet, or cannot join. */
   get isCutOff(): boolean {
     return this.#cutOff.isOut || this.#waysOut.undialled?.some((name) => this.alive.has(name)) === true;
   }

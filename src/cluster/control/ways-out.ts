@@ -1,7 +1,8 @@
 /**
  * Tests whether a node that wants to join can dial the members (docs/internals/replication.md, rule 29). The
  * coordinator's probe tests only the other direction. Members close the connections of a non-member, so only the
- * opening of a connection tells a firewall from that refusal.
+ * opening of a connection tells a firewall from that refusal. One cut link is too many: the node would share slots with
+ * that member, and they would miss a copy.
  */
 
 import type { MemberRecord } from '../records.js';
@@ -31,19 +32,16 @@ export class WaysOut {
   get undialled(): readonly string[] | undefined {
     const having = (result: Dial['result']): string[] =>
       this.#members.filter(({ address }) => this.#dials.get(address)?.result === result).map(({ name }) => name);
-    if (2 * having('open').length >= this.#members.length) return undefined;
-    const failed = having('failed');
-    return 2 * failed.length > this.#members.length ? failed : [];
+    return having('open').length === this.#members.length ? undefined : having('failed');
   }
 
-  /** Dials these members until half of them were reached, and forgets all others. */
+  /** Dials these members until all were reached, and forgets all others. */
   test(members: readonly MemberRecord[]): void {
     const known = this.#dials;
     this.#members = members;
     this.#dials = new Map(
       members.map(({ address }) => [address, known.get(address) ?? { result: 'unknown', dueAtMs: 0 }]),
     );
-    if (this.undialled === undefined) return;
     for (const member of members) this.#dial(member, this.#dials.get(member.address) as Dial);
   }
 

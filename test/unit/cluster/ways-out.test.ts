@@ -24,13 +24,13 @@ function newcomer(blocked: string, dialMs = TICK_MS) {
   return { node, after };
 }
 
-test('it names the members that it cannot dial until it has reached half', () => {
+test('it names the members that it cannot dial until it has reached all', () => {
   const { node, after } = newcomer('abcd');
 
   expect(after(60_000, 'abcd')).toEqual([...'abcd']);
-  node.blocked = 'bcd';
-  expect(after(2_000, 'abcd')).toEqual([...'bcd']);
-  node.blocked = 'cd';
+  node.blocked = 'd';
+  expect(after(2_000, 'abcd')).toEqual(['d']);
+  node.blocked = '';
   expect(after(2_000, 'abcd')).toBeUndefined();
 });
 
