@@ -76,7 +76,7 @@ export function define(command: Command): void {
 }
 
 async function doctor(options: Options): Promise<void> {
-  const findings = await examineMachine(options.config);
+  const findings = await examineMachine(options);
   if (options.whyNotLocal !== undefined && options.config === undefined) {
     findings.unshift({ level: 'warning', text: "this machine's node is not checked", remedy: options.whyNotLocal });
   }
@@ -92,7 +92,7 @@ async function doctor(options: Options): Promise<void> {
 }
 
 /** Checks of this machine, with the settings that a node would have here. */
-const MACHINE: readonly ((config: Config) => Finding | Finding[] | Promise<Finding | Finding[]>)[] = [
+const MACHINE: readonly ((config: Config, options: Options) => Finding | Finding[] | Promise<Finding | Finding[]>)[] = [
   function store() {
     try {
       loadAddon();
@@ -116,10 +116,12 @@ const MACHINE: readonly ((config: Config) => Finding | Finding[] | Promise<Findi
     const text = `${limit} open files per process, for --max-connections ${maxConnections}`;
     return expected(limit > maxConnections, text, 'ulimit -n 262144, or LimitNOFILE= in the unit');
   },
-  function certificates(config) {
+  function certificates(config, { machineOnly }) {
     try {
       const own = Certificates.of(config, silentLog());
-      const text = own?.state.whyUnfit;
+      // The variable also names this command's client certificate. A running node reports an unfit one by itself.
+      const mayBeOfClient = !machineOnly && config.tlsCert === process.env.HENGE_TLS_CERT;
+      const text = mayBeOfClient ? undefined : own?.state.whyUnfit;
       const remedy = 'Install certificates that all nodes accept.';
       return [...expiryFindings(own, undefined), ...(text ? [{ level: 'warning', text, remedy } as const] : [])];
     } catch (error) {
@@ -201,10 +203,10 @@ function expiryFindings(own: Certificates | undefined, registryUntilMs: number |
   return texts.map((text) => ({ level: 'warning', text, remedy: 'Renew it. Running nodes need no restart for that.' }));
 }
 
-async function examineMachine(file: string | undefined): Promise<Finding[]> {
+async function examineMachine(options: Options): Promise<Finding[]> {
   try {
-    const config = nodeConfig(file);
-    return (await Promise.all(MACHINE.map((check) => check(config)))).flat();
+    const config = nodeConfig(options.config);
+    return (await Promise.all(MACHINE.map((check) => check(config, options)))).flat();
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     return [{ level: 'problem', text: 'henge serve would refuse these settings', remedy: error.message }];

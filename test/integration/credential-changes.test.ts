@@ -197,6 +197,21 @@ test('files that would not survive a restart show in status, metrics and prepare
   expect(await verdict()).toMatchObject({ mayStop: true });
 });
 
+test("doctor does not judge an operator's client certificate as a node's", LONG, async () => {
+  using folder = scratch();
+  const authority = new TestAuthority(folder.path);
+  const own = authority.issue('a', { hosts: ['henge', '127.0.0.1'] });
+  await using node = await TestDaemon.start(folder.path, '--workers=1', ...authority.wordsFor(own));
+  const { cert, key } = authority.issue('operator', { purpose: 'client' });
+  const env = { HENGE_SEEDS: node.address, HENGE_TLS_CA: authority.file, HENGE_TLS_CERT: cert, HENGE_TLS_KEY: key };
+
+  const whole = await henge(['doctor', '--deadline=9s'], env);
+  const beforeStart = await henge(['doctor', '--machine-only'], env);
+
+  expect(whole).toMatchObject({ status: 0, stdout: expect.not.stringContaining('server auth') });
+  expect(beforeStart.stdout).toContain('lacks the usage "server auth"');
+});
+
 test('status names nodes whose users differ, and the one that refuses the password', LONG, async () => {
   using folder = scratch();
   const [a, b] = [`${folder.path}/a.json`, `${folder.path}/b.json`];
