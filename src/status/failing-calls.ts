@@ -10,7 +10,9 @@
 export const FAILING_CALLS = {
   'too-few-copies': {
     text: 'calls at quorum or all keep failing, because too few copies can confirm them',
-    remedy: 'Start more nodes, lower the replication factor with henge rf, or let the app use a lower level.',
+    remedy:
+      'Repair failed nodes and links first. ' +
+      'Otherwise start more nodes, lower the replication factor with henge rf, or let the app use a lower level.',
   },
   'out-of-memory': {
     text: 'writes keep failing for lack of memory',
