@@ -5,6 +5,7 @@
  * function that returns findings to MACHINE or CLUSTER.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { styleText } from 'node:util';
 import type { Command } from 'commander';
 import type { Henge } from '../client/index.js';
@@ -26,6 +27,7 @@ import { droppedLines } from '../formats/wording.js';
 import { expiryWarnings, nodeExpiries } from '../status/expiries.js';
 import { UNWRITABLE } from '../status/health.js';
 import { loadAddon } from '../store/index.js';
+import { variableValue } from '../system/environment.js';
 import {
   type ClusterOptions,
   clusterCommand,
@@ -120,7 +122,8 @@ const MACHINE: readonly ((config: Config, options: Options) => Finding | Finding
     try {
       const own = Certificates.of(config, silentLog());
       // The variable also names this command's client certificate. A running node reports an unfit one by itself.
-      const mayBeOfClient = !machineOnly && config.tlsCert === process.env.HENGE_TLS_CERT;
+      const named = variableValue(process.env.HENGE_TLS_CERT);
+      const mayBeOfClient = !machineOnly && named !== undefined && resolve(named) === config.tlsCert;
       const text = mayBeOfClient ? undefined : own?.state.whyUnfit;
       const remedy = 'Install certificates that all nodes accept.';
       return [...expiryFindings(own, undefined), ...(text ? [{ level: 'warning', text, remedy } as const] : [])];

@@ -3,6 +3,7 @@
 import { once } from 'node:events';
 import { chmodSync, copyFileSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
+import { relative } from 'node:path';
 import { connect } from 'node:tls';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
@@ -203,7 +204,8 @@ test("doctor does not judge an operator's client certificate as a node's", LONG,
   const own = authority.issue('a', { hosts: ['henge', '127.0.0.1'] });
   await using node = await TestDaemon.start(folder.path, '--workers=1', ...authority.wordsFor(own));
   const { cert, key } = authority.issue('operator', { purpose: 'client' });
-  const env = { HENGE_SEEDS: node.address, HENGE_TLS_CA: authority.file, HENGE_TLS_CERT: cert, HENGE_TLS_KEY: key };
+  const files = { HENGE_TLS_CA: authority.file, HENGE_TLS_CERT: relative('.', cert), HENGE_TLS_KEY: key };
+  const env = { HENGE_SEEDS: node.address, ...files };
 
   const whole = await henge(['doctor', '--deadline=9s'], env);
   const beforeStart = await henge(['doctor', '--machine-only'], env);
