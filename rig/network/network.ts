@@ -30,6 +30,8 @@ const CONGESTION_CONTROL = 'congctl cubic';
 export interface NetworkOptions {
   /** A command that runs the shaper, such as `taskset -c 0`. It would otherwise preempt programs on any core. */
   readonly shaperPrefix?: readonly string[];
+  /** The send buffer of each TCP socket, except on local hosts. By default it starts small, and grows with its use. */
+  readonly sendBufferBytes?: number;
 }
 
 export class Network implements AsyncDisposable {
@@ -70,6 +72,8 @@ export class Network implements AsyncDisposable {
     const route = `route add default via ${gateway} dev eth0 onlink ${CONGESTION_CONTROL}`;
     configure(launcher, 'link set lo up', addAddress(ip, 'eth0'), route);
     configure(this.router.launcher, `route add ${ip} dev ${port}`);
+    const { sendBufferBytes: bytes } = this.options;
+    if (bytes !== undefined) run([...launcher, 'tee', '/proc/sys/net/ipv4/tcp_wmem'], `4096 ${bytes} ${bytes}`);
     return { ip, launcher };
   }
 

@@ -3,8 +3,6 @@
  * floor. `deployed` is three nodes with two copies against Redis with a replica and against Redis Cluster, on three
  * hosts with TLS and a delay on every link.
  */
-import { Network } from '../../../rig/network/index.js';
-import { makeCertificate } from '../../../rig/tls-files.js';
 import type { Case, Contender } from '../../../src/bench/report/index.js';
 import type { Context } from '../../suite.js';
 import {
@@ -14,16 +12,15 @@ import {
   describeConditions,
   differencesOf,
   inspect,
-  onServerCores,
   ownCores,
   pinSelf,
   type Servers,
-  type Shape,
   startServers,
   visitorCores,
 } from '../contenders/index.js';
 import type { CompareContext, PartResult } from '../part.js';
 import { MIB } from '../parts/footprint.js';
+import { NODES_DEPLOYED, openSite, ROUND_TRIP_MS } from './site.js';
 import type { Backend, Remote } from './stores/index.js';
 
 export type Form = 'local' | 'deployed';
@@ -75,8 +72,6 @@ export const isOnIoredis = ({ backend }: Side): boolean =>
 
 /** Which is faster depends on the call, and on how requests arrive. */
 const DEPLOYED_CLIENTS = ['node-redis', 'ioredis-auto'] as const;
-const ROUND_TRIP_MS = 1;
-const NODES_DEPLOYED = 3;
 /** Of all servers of a side. Every miss adds a key, and no side should have to evict. */
 const MEMORY_BYTES = 1_536 * MIB;
 
@@ -180,18 +175,6 @@ export async function openStage(
       };
     },
   };
-}
-
-async function openSite(context: Context): Promise<Pick<Shape, 'copies' | 'hosts' | 'tls' | 'cores'>> {
-  const network = await Network.open({ shaperPrefix: onServerCores(NODES_DEPLOYED) });
-  context.defer(() => network[Symbol.asyncDispose]());
-  const app = network.addLocalHost();
-  const hosts = [];
-  while (hosts.length < NODES_DEPLOYED) hosts.push(await network.addHost());
-  const arrivals = [app, ...hosts].map((to) => ({ to }));
-  await network.shape(arrivals, { delayMs: ROUND_TRIP_MS / 2 });
-  const addresses = hosts.map(({ ip }) => ip);
-  return { copies: 2, cores: NODES_DEPLOYED, hosts, tls: await makeCertificate(context, addresses) };
 }
 
 function sideOf(servers: Servers, client: Remote['client'] = 'node-redis'): RemoteSide {
