@@ -2,6 +2,7 @@
 // @module-tag slow
 import { expect, test, vi } from 'vitest';
 import { scratch } from '../../rig/folders.js';
+import { firstEpochOf } from '../../src/daemon/membership/first-epoch.js';
 import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
 import { TestDaemon } from '../support/daemon.js';
@@ -27,6 +28,9 @@ test('tokens grow when a node is replaced without its registry, and the app is w
 
   // A restart raises the epoch.
   const restarted = await tokenAfter(() => TestDaemon.startBehind([], first.path, ...words));
+  // A new cluster's first epoch counts seconds, and this one may have had more epochs than seconds so far.
+  const epoch = Number.parseInt(restarted.slice(0, 8), 16);
+  await expect.poll(() => firstEpochOf(new Date().toISOString()), LONG_TIMEOUT).toBeGreaterThan(epoch);
   const replaced = await tokenAfter(() => TestDaemon.startBehind([], second.path, ...words));
   expect(replaced.slice(0, 8) > restarted.slice(0, 8)).toBe(true);
   expect(warn).not.toHaveBeenCalled();
