@@ -34,6 +34,8 @@ export interface Failure extends Span {
   readonly level: string;
   readonly code: string;
   readonly maybeApplied: boolean;
+  /** If the call began behind its client's unfinished write of the key: until when it waited for that. */
+  readonly heldUntilMs?: number | undefined;
 }
 
 export interface Circumstances {
@@ -112,6 +114,8 @@ export class Costs {
     const { excuses } = this;
     if (failure.beganMs >= steadyMs) return false;
     if (excuses.allow('fenced', failure.isWrite && codesAllowed.includes(failure.code))) return true;
+    const wasHeld = failure.level === 'quorum' && (failure.heldUntilMs ?? -Infinity) >= failure.endedMs - NOTICE_MS;
+    if (excuses.allow('earlierWrite', wasHeld && codesAllowed.includes(failure.code))) return true;
     // A large value whose chunk was cut short is certainly not stored.
     const wasSent = failure.isWrite && (failure.maybeApplied || failure.kind === 'large');
     if (excuses.allow('brokenConnection', wasSent && faults.some((fault) => cutsShort(fault, failure)))) return true;

@@ -27,6 +27,8 @@ export type Calls = Pick<Caller, 'write' | 'read'>;
 
 interface Call extends Pick<Failure, 'isWrite' | 'level' | 'kind'> {
   readonly deadlines?: number;
+  /** Needed for keys that are read at `quorum`, since such a read waits for its client's earlier writes. */
+  readonly key?: string | undefined;
 }
 
 /** Makes one thing for each client, such as an adapter. */
@@ -47,6 +49,8 @@ export class Caller implements Disposable {
   longestReadMs = 0;
   longestWriteMs = 0;
   readonly #stalls = new Stalls();
+  /** The last unfinished write of each key, by client. */
+  readonly #writesOf = perClient(() => new Map<string | undefined, { endedMs: number }>());
   #period: Period | undefined;
 
   private constructor(
@@ -61,19 +65,19 @@ export class Caller implements Disposable {
     return new Caller(clients, random, given.deadlineMs);
   }
 
-  write<T>(level: string, run: (client: Henge) => Promise<T>): Promise<CallResult<T>> {
-    return this.#call({ isWrite: true, level }, run);
+  write<T>(level: string, run: (client: Henge) => Promise<T>, key?: string): Promise<CallResult<T>> {
+    return this.#call({ isWrite: true, level, key }, run);
   }
 
-  read<T>(level: string, run: (client: Henge) => Promise<T>): Promise<CallResult<T>> {
-    return this.#call({ isWrite: false, level }, run);
+  read<T>(level: string, run: (client: Henge) => Promise<T>, key?: string): Promise<CallResult<T>> {
+    return this.#call({ isWrite: false, level, key }, run);
   }
 
   /** The calls of one feature. Each may take so many deadlines. */
   of(kind: string, deadlines = 1): Calls {
     return {
-      write: (level, run) => this.#call({ isWrite: true, level, kind, deadlines }, run),
-      read: (level, run) => this.#call({ isWrite: false, level, kind, deadlines }, run),
+      write: (level, run, key) => this.#call({ isWrite: true, level, key, kind, deadlines }, run),
+      read: (level, run, key) => this.#call({ isWrite: false, level, key, kind, deadlines }, run),
     };
   }
 
@@ -96,12 +100,15 @@ export class Caller implements Disposable {
   }
 
   async #call<T>(call: Call, run: (client: Henge) => Promise<T>): Promise<CallResult<T>> {
-    const { isWrite, level, kind } = call;
+    const { isWrite, level, kind, key } = call;
     const client = this.random.pick(this.clients);
     const stalledMs = this.#stalls.totalMs;
     const beganMs = nowMs();
     this.calls++;
     const succeed = this.#period?.begin(`${kind ?? (isWrite ? 'writes' : 'reads')} at ${level}`);
+    const writes = this.#writesOf(client);
+    const [earlier, own] = [writes.get(key), { endedMs: Number.POSITIVE_INFINITY }];
+    if (isWrite && key !== undefined) writes.set(key, own);
     try {
       const value = await run(client);
       const endedMs = nowMs();
@@ -119,9 +126,13 @@ export class Caller implements Disposable {
       const isOwnFault = ownMs > Math.max(this.deadlineMs, endedMs - beganMs) / 2;
       if (isOwnFault) this.stalledFailures++;
       if (!isOwnFault && this.failures.length < FAILURES_MAX) {
-        this.failures.push({ beganMs, endedMs, isWrite, level, kind, code, maybeApplied });
+        const heldUntilMs = earlier && Math.min(earlier.endedMs, endedMs);
+        this.failures.push({ beganMs, endedMs, isWrite, level, kind, code, maybeApplied, heldUntilMs });
       }
       return { beganMs, endedMs, outcome: isWrite && maybeApplied ? 'unsure' : 'refused', value: undefined, client };
+    } finally {
+      own.endedMs = nowMs();
+      if (writes.get(key) === own) writes.delete(key);
     }
   }
 

@@ -45,15 +45,17 @@ export class Counters implements Part {
   }
 
   async #increment({ key, increments }: Counter): Promise<void> {
-    const result = await this.#caller.write('quorum', (client) => client.increment(key, 1, { ack: 'quorum' }));
+    const result = await this.#caller.write('quorum', (client) => client.increment(key, 1, { ack: 'quorum' }), key);
     const { beganMs, endedMs, outcome, value } = result;
     increments.push({ beganMs, endedMs, outcome, count: value });
   }
 
   async #read({ key, reads }: Counter): Promise<void> {
     const level = this.#random.pick(['primary', 'quorum'] as const);
-    const { beganMs, endedMs, outcome, value } = await this.#caller.read(level, (client) =>
-      client.get<number>(key, { read: level }),
+    const { beganMs, endedMs, outcome, value } = await this.#caller.read(
+      level,
+      (client) => client.get<number>(key, { read: level }),
+      key,
     );
     if (outcome === 'ok') reads.push({ beganMs, endedMs, level, count: value ?? 0 });
   }

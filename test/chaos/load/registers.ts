@@ -101,10 +101,13 @@ export class Registers implements Part {
   async #change(register: Register, isDelete: boolean): Promise<void> {
     const number = ++this.#writesMade;
     const { level, format } = this.#options;
+    const { key } = register;
     register.isBeingWritten = true;
     // Recorded when the write ends. Reads made meanwhile are judged later, when everything has ended.
-    const { beganMs, endedMs, outcome, client } = await this.#caller.write(level, (chosen) =>
-      format[isDelete ? 'delete' : 'set'](chosen, { key: register.key, number, ack: level }),
+    const { beganMs, endedMs, outcome, client } = await this.#caller.write(
+      level,
+      (chosen) => format[isDelete ? 'delete' : 'set'](chosen, { key, number, ack: level }),
+      key,
     );
     register.writes.push({ number, isDelete, beganMs, endedMs, outcome, client });
     register.isBeingWritten = false;
@@ -115,7 +118,8 @@ export class Registers implements Part {
   }
 
   async #read(register: Register, read: ReadLevel, isFinal: boolean): Promise<void> {
-    const result = await this.#caller.read(read, (client) => this.#options.format.read(client, register.key, read));
+    const { key } = register;
+    const result = await this.#caller.read(read, (client) => this.#options.format.read(client, key, read), key);
     if (result.outcome !== 'ok') return;
     const found = result.value?.found;
     if (found !== undefined) this.#hits++;

@@ -208,6 +208,17 @@ describe('a failed call', () => {
     expect(costs([death(1_000)], { rf: 2 }).accountFor({ ...short, level: 'one' })).toBe(false);
   });
 
+  test("is excused as a read in a cluster that fences only at quorum, and behind its client's write to the end", () => {
+    const fencing = costs([], { codesAllowed: ['DEADLINE'] });
+    const read = failure('DEADLINE', 0, { isWrite: false, maybeApplied: false, level: 'quorum', endedMs: 8_000 });
+    const behind = { ...read, heldUntilMs: 7_900 };
+    expect(fencing.accountFor(behind)).toBe(true);
+    expect(fencing.accountFor(read)).toBe(false);
+    expect(fencing.accountFor({ ...behind, heldUntilMs: 5_000 })).toBe(false);
+    expect(fencing.accountFor({ ...behind, level: 'primary' })).toBe(false);
+    expect(costs([]).accountFor(behind)).toBe(false);
+  });
+
   test('is never excused once the cluster is whole again', () => {
     const given = costs([death(1_000)], { rf: 2, steadyMs: 1_500 });
     expect(given.accountFor(failure('NOT_ENOUGH_REPLICAS', 2_000, { level: 'quorum' }))).toBe(false);
