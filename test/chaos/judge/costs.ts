@@ -56,6 +56,8 @@ const NOTICE_MS = 2_000;
 const HEAL_MS = 15_000;
 /** How long after the cut an isolated node may still acknowledge writes at `one` (docs/concepts/guarantees.md). */
 const ISOLATED_MS = 5_000;
+/** How long a read may take on a busy machine, once no write holds it up. */
+const READ_MS = 500;
 const NEAREST_LAG_MS_MAX = 2_000;
 
 export class Costs {
@@ -114,7 +116,7 @@ export class Costs {
     const { excuses } = this;
     if (failure.beganMs >= steadyMs) return false;
     if (excuses.allow('fenced', failure.isWrite && codesAllowed.includes(failure.code))) return true;
-    const wasHeld = failure.level === 'quorum' && (failure.heldUntilMs ?? -Infinity) >= failure.endedMs - NOTICE_MS;
+    const wasHeld = failure.level === 'quorum' && (failure.heldUntilMs ?? -Infinity) >= failure.endedMs - READ_MS;
     if (excuses.allow('earlierWrite', wasHeld && codesAllowed.includes(failure.code))) return true;
     // A large value whose chunk was cut short is certainly not stored.
     const wasSent = failure.isWrite && (failure.maybeApplied || failure.kind === 'large');

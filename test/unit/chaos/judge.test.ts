@@ -208,13 +208,13 @@ describe('a failed call', () => {
     expect(costs([death(1_000)], { rf: 2 }).accountFor({ ...short, level: 'one' })).toBe(false);
   });
 
-  test("is excused as a read in a cluster that fences only at quorum, and behind its client's write to the end", () => {
+  test("is excused if it is a quorum read that spent its deadline behind its client's fenced write", () => {
     const fencing = costs([], { codesAllowed: ['DEADLINE'] });
     const read = failure('DEADLINE', 0, { isWrite: false, maybeApplied: false, level: 'quorum', endedMs: 8_000 });
     const behind = { ...read, heldUntilMs: 7_900 };
     expect(fencing.accountFor(behind)).toBe(true);
     expect(fencing.accountFor(read)).toBe(false);
-    expect(fencing.accountFor({ ...behind, heldUntilMs: 5_000 })).toBe(false);
+    expect(fencing.accountFor({ ...behind, heldUntilMs: 7_000 })).toBe(false);
     expect(fencing.accountFor({ ...behind, level: 'primary' })).toBe(false);
     expect(costs([]).accountFor(behind)).toBe(false);
   });
