@@ -1,4 +1,4 @@
-/** The hosts of the deployed benchmarks carry the largest load of their cases for the peers too. */
+/** On the hosts of the deployed benchmarks, Redis survives the largest replies that the cases ask for. */
 // @module-tag slow
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -31,7 +31,7 @@ test('Redis keeps TLS clients that are slow to read their lists', async ({ skip,
   defer(() => redis.destroy());
   await redis.set('key', VALUE);
 
-  // Each reader has another size of list, so that the socket fills at another place of a reply.
+  // The lists differ in size, so each socket fills at a different offset of a reply.
   async function readLate(keys: number) {
     const socket = connect({ ...placeOfSeed(seeds[0] as string), ca: readFileSync(ca) });
     defer(() => void socket.destroy());
