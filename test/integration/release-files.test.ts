@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { henge } from '../../rig/command.js';
 import { scratch } from '../../rig/folders.js';
 import type { Henge } from '../../src/client/index.js';
+import type { AliveRecord } from '../../src/cluster/index.js';
 import { SLOTS } from '../../src/ring/index.js';
 import { readUsage } from '../../src/usage/gather.js';
 import { jsonOf } from '../support/demotion.js';
@@ -18,6 +19,7 @@ import {
   QUOTA_RELEASES,
   RELEASES,
   SCRIPTING_RELEASES,
+  THROTTLING_RELEASES,
   TODAY,
 } from '../support/releases/builds.js';
 import { MixedCluster, REGISTRY_KINDS } from '../support/releases/mixed-cluster.js';
@@ -171,8 +173,9 @@ describe.for(RELEASES)('what $name stored', (release) => {
     const ofRegions = LATER_RELEASES.includes(release) ? 'regionLog: 2mb\n' : '';
     const ofScripts = SCRIPTING_RELEASES.includes(release) ? SCRIPTING_CONFIG : '';
     const ofQuotas = QUOTA_RELEASES.includes(release) ? QUOTA_CONFIG : '';
+    const ofThrottling = THROTTLING_RELEASES.includes(release) ? 'throttleWrites: false\n' : '';
     const later = PLAIN_RELEASES.includes(release) ? '' : LATER_CONFIG + ofRegions + ofScripts + ofQuotas;
-    writeFileSync(file, CONFIG + later);
+    writeFileSync(file, CONFIG + later + ofThrottling);
     const released = await settingsOf(release);
     expect(released.filter((line) => line.endsWith('# default'))).toEqual([]);
     expect(await settingsOf(TODAY)).toEqual(expect.arrayContaining(released));
@@ -245,6 +248,39 @@ test.for(PROVISIONAL_RELEASES)(
       const withOldPassword = new Redis(cluster.redisUrl('a'));
       const found = await withOldPassword.getBuffer('large').finally(() => withOldPassword.disconnect());
       expect(found?.equals(large)).toBe(true);
+    }
+  },
+);
+
+test.for(THROTTLING_RELEASES)(
+  'an upgrade from $name and a rollback keep a loaded list, a bound on value sizes, and the loss of a large value',
+  SLOW,
+  async (release) => {
+    await using cluster = await MixedCluster.start(release, 'a', { config: { rf: 1, redis: '127.0.0.1:0' } });
+    const redis = new Redis(cluster.redisUrl('a'));
+    await redis.set('dropped', noise('dropped', 3_000_000)).finally(() => redis.disconnect());
+    cluster.configure({ memory: '32mb' });
+    await cluster.restart(release, 'a');
+    await expect.poll(() => cluster.record('losses')).toMatchObject({ incidents: [{ slots: 1, lostOn: ['a'] }] });
+    const losses = await cluster.record('losses');
+    const ids = ['kept', 'invalidated'];
+    const loadedBy = (by: string) => (missing: readonly string[]) => new Map(missing.map((id) => [id, by]));
+    const options = { ttl: '1h', jitter: 0.1, tags: (_: unknown, id: string) => [id] } as const;
+    await using before = await cluster.connect(release);
+    const largest = noise('largest', 500_000);
+    await before.set('largest', largest);
+    await before.getOrSetMany(ids, loadedBy('the first loader'), options);
+
+    for (const build of [TODAY, release]) {
+      await cluster.restart(build, 'a');
+      await using client = await cluster.connect(build);
+      await client.invalidateTags('invalidated');
+      expect(await client.getOrSetMany(ids, loadedBy(build.name), options)).toEqual(['the first loader', build.name]);
+      expect((await client.get<Buffer>('largest'))?.equals(largest)).toBe(true);
+      const { values } = (await cluster.record('alive/a')) as AliveRecord;
+      expect(values?.largestBytes).toBeGreaterThanOrEqual(largest.length);
+      expect(await cluster.record('losses')).toEqual(losses);
+      expect(await jsonOf(cluster.command(build, 'losses', '--json'))).toMatchObject({ incidents: [{ slots: 1 }] });
     }
   },
 );

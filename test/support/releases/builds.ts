@@ -77,6 +77,8 @@ export const QUOTA_RELEASES = SCRIPTING_RELEASES.filter(({ name }) => name !== '
 export const PRE_QUOTA_RELEASES = RELEASES.filter((release) => !QUOTA_RELEASES.includes(release));
 /** Those from version 0.5.0 on, which also have provisional versions, rotation of passwords and `hashTags: false`. */
 export const PROVISIONAL_RELEASES = QUOTA_RELEASES.filter(({ name }) => name !== '07e65c78');
+/** Those from version 0.6.0 on, which also slow writers down, load lists, and know the sizes of their values. */
+export const THROTTLING_RELEASES = PROVISIONAL_RELEASES.filter(({ name }) => name !== 'd5038ba3');
 /** The last release, or the one that HENGE_BASELINE puts in its place. Undefined if this clone's history lacks it. */
 export const BASELINE = ALL_RELEASES.find(({ name }) => name === last);
 /** Undefined if this clone's history lacks it. */
