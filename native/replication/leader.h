@@ -106,7 +106,9 @@ class Leader {
   // Whether the connection has used up its share of the links that a write to the slot needs. As in the table, it may
   // hold as much as is still free. Writes fill a link long before they fill the table.
   bool crowdsLinks(int32_t connection, uint16_t slot, uint32_t acksNeeded) const;
-  size_t waitingOf(int32_t connection) const { return pendings_.shareOf(connection).requests; }
+  size_t waitingOf(int32_t connection) const {
+    return pendings_.shareOf(connection).requests + throttle_.heldOf(connection);
+  }
   // The number of requests that were run and wait for other nodes.
   size_t waiting() const { return pendings_.size() + throttle_.held(); }
   // Sends a write to the replicas, and keeps the request until enough of them have it.

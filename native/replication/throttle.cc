@@ -176,6 +176,14 @@ size_t Throttle::held() const {
   return count;
 }
 
+size_t Throttle::heldOf(int32_t connection) const {
+  size_t count = 0;
+  for (const Overrun& overrun : overruns_) {
+    for (const Held& held : overrun.held) count += held.pending.asker.connection == connection ? 1 : 0;
+  }
+  return count;
+}
+
 // Whether most other links are clear, so that the fault is not this node's.
 bool Throttle::isAloneSlow(const Link& link, uint64_t nowMs) const {
   int clear = 0;

@@ -66,6 +66,7 @@ class Throttle {
   }
 
   size_t held() const;
+  size_t heldOf(int32_t connection) const;
   uint64_t slowedWrites() const { return slowedWrites_; }
 
  private:

@@ -125,6 +125,7 @@ struct Connection {
   std::string name;
   std::optional<std::string> address;
   uint16_t controlFrames = 0;  // frames that wait for JavaScript
+  uint32_t controlResponses = 0;  // that JavaScript owes a client of Henge's protocol
   uint64_t controlRound = 0;   // the last takeControl() that took a frame of this connection
   bool isOwed = false;         // it is in the queue of Outboxes
   uint64_t requests = 0;       // run since the last takeBusiest()

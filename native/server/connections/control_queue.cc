@@ -13,6 +13,7 @@ bool ControlQueue::hasRoomFor(const Connection& connection) const {
 
 void ControlQueue::add(Connection& connection, ControlFrame frame) {
   connection.controlFrames++;
+  if (connection.redis == nullptr && !connection.isOfNode()) connection.controlResponses++;
   frames_.push_back(std::move(frame));
 }
 

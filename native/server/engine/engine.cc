@@ -1,9 +1,11 @@
 #include "engine.h"
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
 #include "../../commands/buffers.h"
+#include "../../store/bytes.h"
 
 namespace henge {
 
@@ -40,6 +42,13 @@ uint32_t leaveTickOf(const Connection& connection) {
   if (connection.subscribedBytes > 0) return connection.heardAtTick + SUBSCRIBER_LEAVE_TICKS;
   if (!connection.unsent.isEmpty()) return NEVER;
   return connection.heardAtTick + (connection.redis->hasPipelined ? BLOCKED_TICKS_MAX : REDIS_LEAVE_TICKS);
+}
+
+// A frame with the id 0 is pushed.
+bool isResponse(std::string_view frame) {
+  uint32_t id = 0;
+  if (frame.size() >= ID_AT + sizeof id) memcpy(&id, frame.data() + ID_AT, sizeof id);
+  return id != 0;
 }
 
 }  // namespace
@@ -107,10 +116,19 @@ void Engine::finished(int32_t number) {
   // The pipeline must learn when its client closed.
   if (!connection->isFinished() && connection->redis && !connection->redis->pipeline.isEmpty()) runLater(*connection);
   connection->advance(Remote::FINISHED);
-  if (connection->isOwedResponses()) return watch(*connection);
+  if (isOwedResponses(*connection)) return watch(*connection);
   // Requests that wait for responses on this link must fail at once.
   if (connection->isLink() || connection->unsent.isEmpty()) return drop(number);
   end(*connection, tick_ + BLOCKED_TICKS_MAX);
+}
+
+// A Redis client's pipeline knows all that it waits for. Requests of Henge's protocol wait in several places.
+bool Engine::isOwedResponses(const Connection& connection) {
+  if (connection.isOwedResponses()) return true;
+  if (connection.redis != nullptr || connection.isOfNode() || connection.isEnding()) return false;
+  const bool waitsForChannels = connection.publishing.messages > 0 || connection.listens > 0;
+  return connection.controlResponses > 0 || waitsForChannels || !connection.outbox.isEmpty() ||
+         session_.leader().waitingOf(connection.number) > 0;
 }
 
 // A Redis client that publishes and closes at once resets its connection when the first reply arrives. Its messages may
@@ -249,7 +267,7 @@ void Engine::writable(int32_t number) {
     connection->isHeld = false;
     runLater(*connection);
   }
-  if (unsent.isEmpty() && connection->isFinished() && !connection->isOwedResponses()) return drop(number);
+  if (unsent.isEmpty() && connection->isFinished() && !isOwedResponses(*connection)) return drop(number);
   if (unsent.isEmpty() && connection->isEnding()) outlet_->finish(number);
   watch(*connection);
 }
@@ -288,6 +306,8 @@ void Engine::sendOwed() {
   const auto send = [this](int32_t number, std::string_view frames) {
     Connection* connection = connections_.find(number);
     if (connection == nullptr || connection->isEnding()) return;
+    // These may be the last responses that it waits for.
+    if (connection->isFinished()) runLater(*connection);
     if (frames.size() < LARGE_BYTES) return write(*connection, frames);
     write(*connection, std::make_shared<const std::string>(takeBytes(frames, connection->outbox.bytes())));
   };
@@ -355,6 +375,9 @@ bool Engine::settle() {
   for (const Said& said : std::exchange(said_, {})) {
     Connection* connection = connections_.find(said.connection);
     if (connection == nullptr || connection->isEnding()) continue;
+    if (connection->isFinished()) runLater(*connection);
+    if (connection->controlResponses > 0 && said.frame != nullptr && isResponse(*said.frame))
+      connection->controlResponses--;
     if (said.frame != nullptr) write(*connection, said.frame);
     else end(*connection, connection->isDismissed() ? NEVER : tick_ + LAST_WORDS_TICKS);
   }

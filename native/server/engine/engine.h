@@ -163,6 +163,7 @@ class Engine final : public Inlet {
   void forget(Connection& connection);
   void makeKnown(Connection& connection);
   void run(Connection& connection, std::string_view bytes);
+  bool isOwedResponses(const Connection& connection);
   void runLater(Connection& connection);
   void write(Connection& connection, std::string_view bytes);
   void write(Connection& connection, Piece piece);

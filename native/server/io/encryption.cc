@@ -20,7 +20,7 @@ constexpr size_t PART_BYTES = 64 * 1024;
 // More encrypted bytes than this wait only for a connection that keeps renewing its keys, which needs a response each
 // time, and does not read the responses.
 constexpr size_t UNSENT_BYTES_MAX = 4 * PART_BYTES;
-// A connection may send so much while its handshake makes a step: certificates, and the client's HELLO.
+// So much is kept of what is read while a handshake makes a step: in the first one, or from a socket that was reset.
 constexpr size_t EARLY_BYTES_MAX = 64 * 1024;
 constexpr const char* TLS_ONLY = "This node speaks TLS only: use the client's option tls, or --tls-ca";
 
@@ -71,12 +71,17 @@ void Encryption::shake(Line& line, std::string_view bytes) {
   if (line.stream == nullptr) {
     line.early.append(bytes);
     if (line.early.size() > EARLY_BYTES_MAX) breakOff(line);
+    // A socket that was not read must show when the other end has closed.
+    if (line.isOver) watchAsAsked(line.connection);
     return;
   }
   if (line.stream->isFresh() && !isTls(bytes)) return refuse(line, bytes);
   HandshakeStep step = {line.connection, std::move(line.stream), std::string(bytes), {},
                         addressOf(sockets_.descriptorOf(line.connection))};
-  if (!step.stream->isFresh()) return handshakes_.resume(std::move(step));
+  if (!step.stream->isFresh()) {
+    handshakes_.resume(std::move(step));
+    return watchAsAsked(line.connection);
+  }
   line.ticket = handshakes_.begin(std::move(step));
   engine_.expectHello(line.connection, HANDSHAKE_WAIT_TICKS_MAX);
 }
@@ -94,7 +99,27 @@ void Encryption::goOn() {
     const std::string rest = step.input + std::exchange(line->early, {});
     if (line->stream->state() == TlsStream::State::BROKEN) breakOff(*line);
     else if (!rest.empty()) receive(line->connection, rest);
+    // The engine may have closed the connection.
+    if (line->connection != step.connection) continue;
+    if (line->isLost) finished(step.connection);
+    else watchAsAsked(step.connection);
   }
+}
+
+void Encryption::watch(int32_t connection, bool isReadable, bool isWritable) {
+  const Line* line = lines_.find(connection);
+  sockets_.watch(connection, isReadable && (line == nullptr || !line->isInLaterStep()), isWritable);
+}
+
+void Encryption::watchAsAsked(int32_t connection) {
+  const Connection* asked = engine_.session().connections().find(connection);
+  watch(connection, asked->isReadable, asked->isWatched);
+}
+
+// A read may have been under way when a later step began. The socket reports its end again when it is read next.
+void Encryption::finished(int32_t connection) {
+  const Line* line = lines_.find(connection);
+  if (line == nullptr || !line->isInLaterStep()) engine_.finished(connection);
 }
 
 // Refuses a client that does not use TLS: responds to its HELLO with a sentence, unencrypted.
@@ -127,13 +152,23 @@ void Encryption::forget(int32_t connection) {
   lines_.remove(connection);
 }
 
+// A socket reports a reset even if it is not read. Requests that came before it run when the step is done.
 void Encryption::lost(int32_t connection) {
+  Line* line = lines_.find(connection);
+  if (line != nullptr && line->isInLaterStep()) {
+    line->isLost = true;
+    return;
+  }
   forget(connection);
   engine_.lost(connection);
 }
 
 // Sends all encrypted bytes. False: the socket did not take all of them.
 bool Encryption::send(Line& line) {
+  if (line.isLost) {
+    line.unsent.clear();
+    output_.clear();
+  }
   if (!line.unsent.empty()) output_.insert(0, std::exchange(line.unsent, {}));
   if (output_.empty()) return true;
   const size_t sent = sockets_.write(line.connection, output_);

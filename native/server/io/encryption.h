@@ -10,6 +10,10 @@
 //
 // Accepted connections shake hands on another thread (handshakes.h), which has their stream meanwhile. The engine
 // closes those that have not finished within the time for HELLO, which begins anew when their turn has come.
+//
+// Requests and the connection's end may come right behind the client's last message of the handshake. The engine must
+// get them in that order, so the socket is not read during the later steps. It is read during the first step: a client
+// that leaves then cannot have sent a request, and its handshake is skipped.
 #pragma once
 
 #include <cstdint>
@@ -47,13 +51,11 @@ class Encryption final : public Inlet, public Outlet {
   void receive(int32_t connection, std::string_view bytes) override;
   void writable(int32_t connection) override { engine_.writable(connection); }
   void takeBack(int32_t connection, std::string_view bytes) override;
-  void finished(int32_t connection) override { engine_.finished(connection); }
+  void finished(int32_t connection) override;
   void lost(int32_t connection) override;
 
   size_t write(int32_t connection, std::string_view bytes) override;
-  void watch(int32_t connection, bool isReadable, bool isWritable) override {
-    sockets_.watch(connection, isReadable, isWritable);
-  }
+  void watch(int32_t connection, bool isReadable, bool isWritable) override;
   void finish(int32_t connection) override;
   void close(int32_t connection) override;
   void discardOnClose(int32_t connection) override { sockets_.discardOnClose(connection); }
@@ -67,11 +69,15 @@ class Encryption final : public Inlet, public Outlet {
     bool isOver = false;      // its further input is ignored
     std::string unsent;       // encrypted bytes that the socket has not taken
     size_t aheadBytes = 0;    // how many of the engine's unsent bytes are encrypted in `unsent` already
+    bool isLost = false;      // its socket broke during a later step of the handshake
+
+    bool isInLaterStep() const { return stream == nullptr && ticket == 0 && !isOver; }
   };
 
   bool send(Line& line);
   void tell(Line& line);
   void shake(Line& line, std::string_view bytes);
+  void watchAsAsked(int32_t connection);
   void refuse(Line& line, std::string_view hello);
   void breakOff(Line& line);
   void forget(int32_t connection);
