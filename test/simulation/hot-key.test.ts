@@ -130,18 +130,18 @@ it('clears without a write between them are pipelined, and getOrSet stores behin
   expect(result).toBe('loaded');
 });
 
-it.for(['ifAbsent', 'take', 'keepTtl'] as const)(
-  'a read does not fail behind %s of a far tagged value',
-  async (name) => {
-    using story = await storyWith({}, 75);
-    const { result } = await story.call((cache) => {
-      for (const write of [OPERATIONS.taggedSet, OPERATIONS[name]]) write(cache, 'k', 1, {}).catch(codeOf);
-      return cache.getEntry('k');
-    });
-    // The take is unfinished after half of the deadline.
-    expect(result).toMatchObject({ value: 1, ...(name === 'take' && { isDegraded: true }) });
-  },
-);
+it.for([
+  ['ifAbsent', 1, {}],
+  ['keepTtl', 1, {}],
+  ['take', undefined, LONG_TIMEOUT],
+] as const)('a read sees %s of a far tagged value', async ([name, value, deadline]) => {
+  using story = await storyWith({}, 75);
+  const { result } = await story.call((cache) => {
+    for (const write of [OPERATIONS.taggedSet, OPERATIONS[name]]) write(cache, 'k', 1, deadline).catch(codeOf);
+    return cache.get('k', deadline);
+  });
+  expect(result).toBe(value);
+});
 
 it('hundreds of bulk calls on a crowded connection keep their order', async () => {
   using story = await storyWith({ nodes: 1, rf: 1 }, 1);

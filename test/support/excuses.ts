@@ -41,11 +41,11 @@ export const EXCUSES = {
   degradedRead: { passes: 'a degraded read without a write at `one`', sentence: 'It may lack a write at `one`.' },
   missBehindDelete: {
     passes: "a miss below `quorum` behind the client's own unfinished delete or clear",
-    sentence: 'Behind an unfinished delete or clear, it may be a miss at once, even if that call fails later.',
+    sentence: 'Behind an unfinished delete or clear, such a read may be a miss at once, even if that call fails later.',
   },
   passedWrite: {
-    passes: "a read below `quorum` without the client's own unfinished write, in a failover or after half its deadline",
-    sentence: 'It may lack a write that waits for a failover, or is still unfinished after half of the deadline.',
+    passes: "a read below `quorum` without the client's own write that waits for a lost or overloaded node",
+    sentence: 'A read at `primary` or `nearest` may lack a write that waits for a lost or overloaded node.',
   },
   isolatedRead: {
     passes: 'an old value below `quorum`, while a copy is cut off',

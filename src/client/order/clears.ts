@@ -6,11 +6,13 @@
 import { Opcode } from '../../protocol/index.js';
 import { resolveLater } from '../base/clock.js';
 import type { Key } from '../base/key.js';
+import type { Draft } from '../calls/call.js';
 import { missOf } from '../calls/response.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import type { BulkList } from './bulk-list.js';
 import { idOf } from './key-table.js';
-import { isOrdinaryRead, mayMissAtOnce, STALLED_MS, stalledMsOf } from './reads-behind.js';
+import { isOrdinaryRead, mayMissAtOnce } from './reads-behind.js';
+import { isStalled, STALLED_MS, stalledMsOf } from './stalls.js';
 import { lateError, type Waiter } from './waiter.js';
 
 interface Held {
@@ -26,7 +28,7 @@ export class Clear {
   progressAt: number;
   /** A write waits for it, or a read at `quorum`. */
   holdsOrderedCall = false;
-  readonly #calledAt: number;
+  readonly #steadySinceMs: number;
   #beganAt = Number.POSITIVE_INFINITY;
   #held: Held[] = [];
   /** The keys to which a held write may give a value. */
@@ -40,7 +42,8 @@ export class Clear {
     readonly lists: readonly BulkList[],
   ) {
     this.id = idOf(prefix);
-    this.progressAt = this.#calledAt = router.now;
+    this.progressAt = router.now;
+    this.#steadySinceMs = router.steadyAt(this.progressAt);
   }
 
   /** The earlier calls have ended, and it is sent. */
@@ -68,16 +71,19 @@ export class Clear {
 
   #miss({ waiter: { draft, sinceMs, resolve }, isBehindWrite }: Held): boolean {
     if (!isOrdinaryRead(draft)) return false;
-    const { now, hasLostNode } = this.router;
-    const stalledMs = stalledMsOf(this.router, draft.key);
-    const awaitsFailover = hasLostNode && now - this.#calledAt >= stalledMs;
-    const mayMiss = awaitsFailover || (!isBehindWrite && (mayMissAtOnce(draft) || now - this.#beganAt >= stalledMs));
-    // A read that only waits for its fill lease does so while it could still get one.
-    const neededMs = isBehindWrite ? draft.deadlineMs : STALLED_MS + this.router.roundTripMsOf(draft.key);
-    if (!mayMiss && sinceMs + draft.deadlineMs - now > Math.min(neededMs, draft.deadlineMs / 2)) return false;
+    const msLeft = sinceMs + draft.deadlineMs - this.router.now;
+    const wait = { steadySinceMs: this.#steadySinceMs, msLeft, mayAwaitLostNode: true };
+    if (!isStalled(this.router, draft, wait) && (isBehindWrite || this.#awaitsLease(draft, msLeft))) return false;
     if (isBehindWrite) this.router.countDegraded(1);
     resolve(resolveLater(missOf(draft.resultKind)));
     return true;
+  }
+
+  /** A read that wants a fill lease waits while it could still get one. */
+  #awaitsLease(draft: Draft, msLeft: number): boolean {
+    const { router } = this;
+    if (mayMissAtOnce(draft) || router.now - this.#beganAt >= stalledMsOf(router, draft.key)) return false;
+    return msLeft > Math.min(STALLED_MS + router.roundTripMsOf(draft.key), draft.deadlineMs / 2);
   }
 
   #expire(waiter: Waiter): boolean {

@@ -426,5 +426,6 @@ function waiterOf({ call: sent, flags, sequence, steps }: StartedWrite): Waiter 
   if (draft.opcode !== Opcode.SET && draft.opcode !== Opcode.APPEND && value.length === 0) draft.value = undefined;
   else if (draft.opcode === Opcode.SET && draft.encoding === Encoding.INTEGER)
     draft.value = decodeInteger(value, 0, value.length);
-  return { draft, sequence, signal: undefined, steps, sinceMs: call.sentAt, state: 'ready', ...call.giveUpCaller() };
+  const times = { sinceMs: call.sentAt, steadySinceMs: call.batchedAt };
+  return { draft, sequence, signal: undefined, steps, ...times, state: 'ready', ...call.giveUpCaller() };
 }

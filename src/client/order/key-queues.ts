@@ -219,7 +219,18 @@ export class KeyQueues {
     }
     const result = new Promise((resolve, reject) => {
       const sinceMs = this.router.now;
-      const waiter: Waiter = { draft, sequence, signal, steps, resolve, reject, sinceMs, state: 'ready' };
+      const steadySinceMs = this.router.steadyAt(sinceMs);
+      const waiter: Waiter = {
+        draft,
+        sequence,
+        signal,
+        steps,
+        resolve,
+        reject,
+        sinceMs,
+        steadySinceMs,
+        state: 'ready',
+      };
       if (clear === undefined) this.#enqueue(waiter, isEncoded);
       else clear.hold(waiter, isEncoded);
     });

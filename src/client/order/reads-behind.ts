@@ -2,29 +2,24 @@
  * Reads behind the client's own unfinished writes of their key. Such a read is pipelined if it can be, and its response
  * stands unless a write was disturbed meanwhile. Otherwise it waits for the writes, and asks again.
  *
- * At `primary` and `nearest` it never fails for them:
+ * At `primary` and `nearest` it need not always wait:
  *
- *   the writes cannot change its result       it does not wait
- *   the last one is a delete                  it is a miss
- *   they wait for a failover, or take long    it passes them, as a degraded read
+ *   the writes cannot change its result          it is sent at once
+ *   the last one is a delete                     it is a miss
+ *   they wait for a lost or overloaded node      it passes them, as a degraded read (stalls.ts)
  */
 
 import { Opcode, Purpose, RequestFlag, type Version } from '../../protocol/index.js';
 import { resolveLater } from '../base/clock.js';
-import { HengeError } from '../base/errors.js';
-import type { Key } from '../base/key.js';
 import { type Call, copyOfDraft, Draft, Mark, ReadFlag, ResultKind } from '../calls/call.js';
 import { asDegraded, type Lease, missOf, tokenOf } from '../calls/response.js';
 import { hasWrapper } from '../codec/codec.js';
-import { DETOUR_RESERVE_MS } from '../routing/detours.js';
 import type { RequestRouter } from '../routing/request-router.js';
+import { isStalled } from './stalls.js';
 import { isBlind, type StartedWrite } from './started-write.js';
 import { type Ahead, NO_WRITE, type Timed } from './waiter.js';
 
 const { LEASE, LEVEL_MASK, WANT_META } = RequestFlag;
-/** While some node is lost, a write that takes this much longer than a few round trips probably waits for that node. */
-export const STALLED_MS = 100;
-const STALLED_ROUND_TRIPS = 4;
 
 /** A key's queue, as its reads see it (key-queue.ts). */
 export interface ReadQueue {
@@ -50,6 +45,7 @@ export interface ReadQueue {
 export interface Read {
   readonly draft: Draft;
   readonly sinceMs: number;
+  readonly steadySinceMs: number;
   readonly ahead: Ahead;
 }
 
@@ -62,9 +58,6 @@ interface Attempt {
   readonly lateEffects?: number | undefined;
 }
 
-export const stalledMsOf = (router: RequestRouter, key: Key): number =>
-  STALLED_MS + STALLED_ROUND_TRIPS * router.roundTripMsOf(key);
-
 export const isOrdinaryRead = ({ opcode, flags }: Draft): boolean =>
   opcode === Opcode.GET && (flags & LEVEL_MASK) !== ReadFlag.QUORUM;
 
@@ -75,27 +68,27 @@ export const seesTouches = (draft: Draft): boolean =>
 /** A miss that no node has given lacks the fill lease, so getOrSet could not store what it loads. */
 export const mayMissAtOnce = (draft: Draft): boolean => isOrdinaryRead(draft) && (draft.flags & LEASE) === 0;
 
-/** `prepare`: it waits on, with a response in reserve for its deadline. */
-export function nextStepOf(read: Read, queue: ReadQueue, nowMs: number): 'ask' | 'miss' | 'pass' | 'prepare' | 'wait' {
+export function nextStepOf(read: Read, queue: ReadQueue, nowMs: number): 'ask' | 'miss' | 'pass' | 'fail' | 'wait' {
   const { draft, ahead } = read;
-  const { earliest, first, isOwnWork } = queue;
+  const { earliest, first, isOwnWork, router } = queue;
   if (earliest > ahead.writtenBy) return 'ask';
   if (ahead.deletedBy === ahead.writtenBy && mayMissAtOnce(draft)) return 'miss';
-  const msLeft = isOwnWork && !first?.isUpload ? draft.deadlineMs : queue.deadlineOf(read) - nowMs;
-  const isHalfway = 2 * msLeft <= draft.deadlineMs;
-  const isRefusedTooLong = isHalfway && msLeft <= DETOUR_RESERVE_MS && (first?.call?.attempts ?? 0) > 0;
-  if (isOrdinaryRead(draft) && (isRefusedTooLong || awaitsFailover(read, queue, nowMs)))
+  const deadlineAt = isOwnWork && !first?.isUpload ? nowMs + draft.deadlineMs : queue.deadlineOf(read);
+  if (isOrdinaryRead(draft) && awaitsTroubledNode(read, queue, deadlineAt - nowMs))
     return ahead.deletedBy >= Math.max(earliest, queue.decidedBy) ? 'miss' : 'pass';
-  if (!isHalfway) return 'wait';
-  return ahead.writtenBy < queue.uploadsEnd() ? 'pass' : 'prepare';
+  if (2 * (deadlineAt - nowMs) <= draft.deadlineMs && ahead.writtenBy < queue.uploadsEnd()) return 'pass';
+  return router.isOverdue(deadlineAt) ? 'fail' : 'wait';
 }
 
-function awaitsFailover({ draft: { key }, sinceMs }: Read, queue: ReadQueue, nowMs: number): boolean {
-  const { router, first } = queue;
+function awaitsTroubledNode({ draft, steadySinceMs }: Read, queue: ReadQueue, msLeft: number): boolean {
+  const { router, first, isOwnWork } = queue;
   if (first?.call?.is(Mark.AWAITS_COPIES)) return true;
-  if (!router.hasLostNode) return false;
-  if (router.isInDoubt(key)) return router.hasDetour(key);
-  return !queue.isOwnWork && nowMs - sinceMs >= stalledMsOf(router, key);
+  if (router.hasLostNode && router.isInDoubt(draft.key) && router.hasDetour(draft.key)) return true;
+  return isStalled(router, draft, {
+    steadySinceMs,
+    msLeft,
+    mayAwaitLostNode: !isOwnWork && !router.isInDoubt(draft.key),
+  });
 }
 
 /** Sends a read on the connection of the writes before it. The draft may be reused afterwards. */
@@ -104,6 +97,7 @@ export function pipelineRead(queue: ReadQueue, draft: Draft, ahead: Ahead): Prom
   const { opcode, flags, resultKind, decoder, deadlineMs } = forLeader(draft);
   const key = typeof draft.key === 'string' ? draft.key : Buffer.from(draft.key);
   const issuedAt = router.now;
+  const steadySinceMs = router.steadyAt(issuedAt);
   const response = router.issue(draft);
   const call = router.sharedReads.last;
   const settle = (result: unknown): unknown => {
@@ -119,7 +113,7 @@ export function pipelineRead(queue: ReadQueue, draft: Draft, ahead: Ahead): Prom
     // A shared request has the latest deadline of its callers.
     const sinceMs = call === undefined || call.sharers !== undefined ? issuedAt : call.deadlineAt - deadlineMs;
     const attempt = { response, call, effects, lateEffects: isBehind ? lateEffects : undefined };
-    return holdRead(queue, { draft: again, sinceMs, ahead }, attempt);
+    return holdRead(queue, { draft: again, sinceMs, steadySinceMs, ahead }, attempt);
   };
   return response.then(settle, (error) => (error?.retryable ? response : settle(response)));
 }
@@ -146,8 +140,6 @@ function forLeader(draft: Draft): Draft {
 
 /** A read that waits for writes. */
 export class HeldRead {
-  /** Lacks only writes that were unfinished after half of the deadline. */
-  #reserve: Attempt | undefined;
   /** The token of the last fill lease that one of its requests was granted. */
   #granted: Version | undefined;
 
@@ -163,17 +155,10 @@ export class HeldRead {
   /** Undefined: the read waits on. */
   result(): Promise<unknown> | undefined {
     const { queue, read } = this;
-    const { router } = queue;
-    const step = nextStepOf(read, queue, router.now);
+    const step = nextStepOf(read, queue, queue.router.now);
     if (step === 'wait') return undefined;
     if (step === 'miss') return resolveLater(missOf(read.draft.resultKind));
-    if (step !== 'prepare') return this.endWith(this.#ask(step === 'pass'));
-    try {
-      this.#reserve ??= this.#current();
-    } catch (error) {
-      return Promise.reject(error);
-    }
-    return router.isOverdue(queue.deadlineOf(read)) ? this.#fallBack(queue.lateError(read.draft)) : undefined;
+    return step === 'fail' ? Promise.reject(queue.lateError(read.draft)) : this.endWith(this.#ask(step === 'pass'));
   }
 
   async #ask(isPassing: boolean): Promise<unknown> {
@@ -215,16 +200,11 @@ export class HeldRead {
       this.#granted !== undefined && this.#isLease(result) && tokenOf(result) === this.#granted
         ? { ...result, isTaken: false }
         : result;
-    return response.then(withOwnLease, (error) => this.#fallBack(error));
+    return response.then(withOwnLease);
   }
 
   #isLease(result: unknown): result is Lease {
     return (this.read.draft.flags & LEASE) !== 0 && (result as Partial<Lease> | undefined)?.isTaken !== undefined;
-  }
-
-  #fallBack(error: unknown): Promise<unknown> {
-    const isLate = error instanceof HengeError && error.retryable && isOrdinaryRead(this.read.draft);
-    return isLate && this.#reserve !== undefined ? this.#degraded(this.#reserve) : Promise.reject(error);
   }
 
   async #degraded({ response, call }: Attempt): Promise<unknown> {

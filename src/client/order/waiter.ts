@@ -40,6 +40,8 @@ export interface Waiter {
   readonly reject: Reject;
   /** Its deadline counts from here, or from its queue's last progress. */
   sinceMs: number;
+  /** When the call was made, on the steady clock. */
+  readonly steadySinceMs: number;
   /** `coalesced`: the request of an earlier write stands for it. */
   state: 'preparing' | 'encoding' | 'ready' | 'coalesced' | 'gone';
   /** The writes that a read waits for, once it is in its key's queue. */

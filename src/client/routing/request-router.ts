@@ -54,6 +54,9 @@ interface Failed {
   readonly error?: HengeError;
 }
 
+/** The longest usual pause between two tries of a request. */
+const REFUSAL_LASTS_MS = 250;
+
 export class RequestRouter {
   /** The public methods refuse new calls. Open ones may send further requests until `close`. */
   isClosing = false;
@@ -69,6 +72,8 @@ export class RequestRouter {
   readonly #handOvers: SlowHandOvers;
   #issued = 0;
   #degraded = 0;
+  /** When a request was last refused that had been sent again before, on the steady clock. */
+  #refusedAt = Number.NEGATIVE_INFINITY;
   /** Requests take the slow path even if all nodes are healthy. */
   readonly #checksAll: boolean;
 
@@ -209,6 +214,11 @@ export class RequestRouter {
     return this.#deadlines.now();
   }
 
+  /** The steady time for a reading of `now`. */
+  steadyAt(nowMs: number): number {
+    return this.#deadlines.steady.at(nowMs);
+  }
+
   /** The time that a call has for a further request; 0 or less if it has none. */
   msLeft(deadlineAt: number): number {
     return this.#deadlines.msLeft(deadlineAt);
@@ -245,6 +255,16 @@ export class RequestRouter {
   /** Some member is down or silent, and the cluster has not gone on without it yet. */
   get hasLostNode(): boolean {
     return this.#map.hasLostNode;
+  }
+
+  get hasOverloadedNode(): boolean {
+    for (const { pipeline } of this.#map.allLinks()) if (pipeline.window.isOverloaded) return true;
+    return false;
+  }
+
+  /** Some node keeps refusing a request: it is overloaded, has lost the registry, or takes over from a lost node. */
+  get hasRefusingNode(): boolean {
+    return this.#deadlines.steady.now() - this.#refusedAt < REFUSAL_LASTS_MS;
   }
 
   /** Whether the key's leader is lost, and other copies can serve its reads. */
@@ -438,6 +458,7 @@ export class RequestRouter {
   }
 
   #refused(link: NodeLink, call: Call, status: number, epoch: number): void {
+    if (call.attempts > 1) this.#refusedAt = this.#deadlines.steady.now();
     if (status === Status.NOT_IN_SYNC) this.#map.noteLagging(link, slotOf(call.key));
     if (call.isPart || (status === Status.NOT_READY && this.#mayNotWait(call))) {
       if (status === Status.MOVED) void this.#map.learn(epoch, link);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { factsWith } from './facts.js';
+import { type Condition, factsWith } from './facts.js';
 import { checkOrder } from './order.js';
 import type { Action, Item, OrderedCall, Result } from './order-model.js';
 
@@ -15,11 +15,13 @@ const get = (value?: string): Given => call({ kind: 'get' }, value);
 const increment = (result?: number): Given => call({ kind: 'increment', delta: 1, ttl: 1 }, result);
 
 /** A call begins every 10 ms, and takes 1 ms unless it says otherwise. */
-function complaintsOf(...calls: Given[]): string[] {
+function complaintsWith(condition: Partial<Condition>, calls: Given[]): string[] {
   const usual = { level: 'quorum', deadlineMs: 1_000, outcome: 'ok' } as const;
   const timed = calls.map((one, at) => ({ ...usual, number: at, beganMs: 10 * at, endedMs: 10 * at + 1, ...one }));
-  return checkOrder(timed, factsWith()).complaints;
+  return checkOrder(timed, factsWith(condition)).complaints;
 }
+
+const complaintsOf = (...calls: Given[]): string[] => complaintsWith({}, calls);
 
 test('writes that overlap must not swap, and the complaint shows them', () => {
   const writes = [{ ...set('a'), endedMs: 15 }, set('b')];
@@ -58,11 +60,10 @@ test('a read waits for an upload for half its deadline', () => {
   expect(complaintsOf(upload, { ...set('b'), endedMs: 901 }, { ...get(), endedMs: 531 })).toHaveLength(1);
 });
 
-test('without a fault, a read at primary passes a write only after half its deadline', () => {
-  const [write, read] = [{ ...set('a'), endedMs: 900 }, { ...get(), level: 'primary' } as const];
-  expect(complaintsOf(write, { ...read, endedMs: 511 })).toEqual([]);
-  expect(complaintsOf(write, { ...read, endedMs: 400 })).toHaveLength(1);
-  expect(complaintsOf({ ...write, endedMs: 400 }, { ...read, endedMs: 511 })).toHaveLength(1);
+test('a read at primary passes a write only if a node is lost, however long the write takes', () => {
+  const calls = [{ ...set('a'), endedMs: 2_000 }, { ...get(), level: 'primary', endedMs: 1_010 } as const];
+  expect(complaintsOf(...calls)).toHaveLength(1);
+  expect(complaintsWith({ lacksLeader: true }, calls)).toEqual([]);
 });
 
 test('a read at primary may be a miss behind a delete that fails later, but not behind a set after it', () => {

@@ -6,8 +6,8 @@
  *   follows a set of branches. Any other failed write has no effect.
  * - A read may see a write that was made before the read ended. It may miss a large or tagged value that such a write
  *   replaces.
- * - A read may stop waiting for an upload after half its deadline. Below `quorum` it may do so for any write, and at
- *   once in a failover. Behind an unfinished delete or clear it may be a miss.
+ * - A read may stop waiting for an upload after half its deadline. Below `quorum` it may pass any write that
+ *   waits for a lost or overloaded node. Behind an unfinished delete or clear it may be a miss.
  * - Hedged and degraded reads, and those from an isolated node, may lack acknowledged writes.
  *
  * Nothing excuses a lost write, so runs with failovers must write at `quorum` or `all`.
@@ -169,12 +169,11 @@ class Replay {
 
   #mayPass(read: OrderedCall, write: OrderedCall): boolean {
     if (read.level === 'quorum' || write.endedMs < read.beganMs) return false;
-    const isLate = Math.min(read.endedMs, write.endedMs) >= halfwayMsOf(read);
     const { lacksLeader, lacksCopy, lacksForwarder, hasAnyFault = false } = this.facts.conditionOf(this.key, read);
     // Markers, chunks and clears need other nodes than the key's copies.
     const needsOthers = this.steps.some(({ action }) => action.kind === 'clear' || hasParts(itemOf(action)));
     const isInFailover = lacksLeader || lacksCopy || lacksForwarder || (needsOthers && hasAnyFault);
-    return this.facts.excuses.allow('passedWrite', isLate || isInFailover);
+    return this.facts.excuses.allow('passedWrite', isInFailover);
   }
 
   /** `write` is the oldest one that the read has not seen. */

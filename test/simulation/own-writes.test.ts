@@ -1,0 +1,80 @@
+/** When a read may lack an unfinished write of its own client, in virtual time. */
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { Random } from '../../rig/random.js';
+import type { Henge, HengeError } from '../../src/client/index.js';
+import { replaceEnvironment } from './order/environment.js';
+import { KEYS, LONG_TIMEOUT, Story } from './story.js';
+import type { WorldOptions } from './world/parts.js';
+
+const KEY = KEYS[0] as string;
+const codeOf = ({ code }: HengeError) => code;
+
+/** Each takes several round trips before its last request can be sent, and leaves the value 'new'. */
+const WRITES: Record<string, (cache: Henge, key: string) => Promise<unknown>[]> = {
+  'a tagged set': (cache, key) => [cache.set(key, 'new', { tags: [key], ...LONG_TIMEOUT })],
+  'a set behind a clear': (cache, key) => [cache.clear(LONG_TIMEOUT), cache.set(key, 'new', LONG_TIMEOUT)],
+  'a tagged set behind a delete': (cache, key) => [
+    cache.delete(key, LONG_TIMEOUT),
+    cache.set(key, 'new', { tags: [key], ...LONG_TIMEOUT }),
+  ],
+};
+
+async function storyWith(options: Partial<WorldOptions>, delayMs: number): Promise<Story> {
+  onTestFinished(replaceEnvironment(new Random(1)));
+  const story = await Story.begin({ olderNodes: 'none', statesValueLimit: true, ...options });
+  const { network, nodes } = story.world;
+  for (const { name } of nodes)
+    network.direction('app', name).delayMs = network.direction(name, 'app').delayMs = delayMs;
+  story.connect({});
+  await story.getAll();
+  return story;
+}
+
+/** From now on the app computes for so long between any two iterations of its event loop. */
+function slowDown({ world: { schedule, applications } }: Story, iterationMs: number): void {
+  const block = (): void => {
+    for (const application of applications) application.standStill();
+    schedule.after(iterationMs, () => {
+      for (const application of applications) application.goOn();
+      schedule.after(0.1, block);
+    });
+  };
+  schedule.after(0.1, block);
+}
+
+async function readBehind(story: Story, write: (typeof WRITES)[string], keys = [KEY]): Promise<unknown> {
+  const { result } = await story.call((cache) => {
+    for (const call of keys.flatMap((key) => write(cache, key))) call.catch(codeOf);
+    return Promise.all(keys.map((key) => cache.get(key).catch(codeOf)));
+  });
+  return result;
+}
+
+describe.for(Object.entries(WRITES))('a read behind %s', ([, write]) => {
+  it.for([50, 100, 150, 250, 400])('has it or fails, if iterations of the event loop take %i ms', async (ms) => {
+    using story = await storyWith({}, 1);
+    slowDown(story, ms);
+    expect(await readBehind(story, write)).toEqual([ms <= 50 ? 'new' : expect.stringMatching(/^(new|DEADLINE)$/)]);
+  });
+
+  it.for([50, 150, 300])('has it or fails, if sound nodes are %i ms away', async (delayMs) => {
+    using story = await storyWith({}, delayMs);
+    expect(await readBehind(story, write)).toEqual([delayMs <= 50 ? 'new' : expect.stringMatching(/^(new|DEADLINE)$/)]);
+  });
+
+  it('is served while fenced nodes refuse writes', async () => {
+    using story = await storyWith({ onPartition: 'fence' }, 1);
+    for (const { name } of story.world.nodes) story.world.registry.faults.unreachable.add(name);
+    await story.wait(10_000);
+    expect([['old'], [undefined]]).toContainEqual(await readBehind(story, write));
+  });
+
+  it.for([0, 50])('is served beside a silent node, if iterations of the event loop take %i ms', async (ms) => {
+    using story = await storyWith({}, 1);
+    story.world.nodes[1]?.pause();
+    await story.call((cache) => cache.getMany(KEYS));
+    if (ms > 0) slowDown(story, ms);
+    const values = (await readBehind(story, write, KEYS)) as unknown[];
+    expect(values.filter((value) => !['old', 'new', undefined].includes(value as string))).toEqual([]);
+  });
+});
