@@ -78,3 +78,12 @@ describe.for(Object.entries(WRITES))('a read behind %s', ([, write]) => {
     expect(values.filter((value) => !['old', 'new', undefined].includes(value as string))).toEqual([]);
   });
 });
+
+it.for([150, 200, 250, 300])('a read has time after its tagged set, if iterations take %i ms', async (ms) => {
+  using story = await storyWith({}, 1);
+  slowDown(story, ms);
+  const { result } = await story.call((cache) =>
+    Promise.all([cache.set(KEY, 'new', { tags: ['tag'] }), cache.get(KEY)].map((call) => call.catch(codeOf))),
+  );
+  expect(result).toEqual([undefined, 'new']);
+});

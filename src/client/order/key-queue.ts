@@ -7,6 +7,7 @@
  * gone to another node. reads-behind.ts says when a read stops waiting.
  *
  * Deadlines run while calls wait for the cluster, but not while this client compresses or uploads a value of the key.
+ * Nor does the time count that a slow event loop has added to the preparation of an earlier write.
  */
 
 import { Encoding, Opcode, RequestFlag } from '../../protocol/index.js';
@@ -121,8 +122,10 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
       this.#lookAt(waiter as WaitingRead, this.router.now);
     }
     const ready = (): void => {
-      waiter.sinceMs = this.router.now;
-      if (waiter.state === 'encoding' && this.earliest === waiter.sequence) this.#progressAt = waiter.sinceMs;
+      const nowMs = this.router.now;
+      const clusterMs = waiter.state === 'encoding' ? 0 : this.router.steadyAt(nowMs) - waiter.steadySinceMs;
+      if (this.earliest === waiter.sequence) this.#progressAt = Math.max(this.#progressAt, nowMs - clusterMs);
+      waiter.sinceMs = nowMs;
       waiter.state = 'ready';
     };
     void prepared?.then(ready, (error) => fail(waiter, error)).then(() => this.changed());
