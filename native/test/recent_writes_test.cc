@@ -64,7 +64,9 @@ TEST("young versions are those of a walk, with deletes, expiry, eviction, ghosts
   check::Random random;
   Pair pair;
   uint32_t lookups = 0;
-  for (uint32_t round = 0; round < 40; round++) {
+  const auto isCovered = [&] { return lookups > 0 && pair.leader.worker().counters().evictions > 0; };
+  // Some seeds need further rounds to fill the memory.
+  for (uint32_t round = 0; round < 40 || (round < 400 && !isCovered()); round++) {
     pair.advance(round == 5 ? 2 * MINUTE_MS : 100);
     for (uint32_t i = random.below(1'500); i > 0; i--) change(pair, random);
     Item ghost;
@@ -83,7 +85,7 @@ TEST("young versions are those of a walk, with deletes, expiry, eviction, ghosts
       if (!found.empty() && 2 * (between - before) < node->worker().collector().visited() - between) lookups++;
     }
   }
-  CHECK(lookups > 0 && pair.leader.worker().counters().evictions > 0);
+  CHECK(isCovered());
 }
 
 }  // namespace
