@@ -87,3 +87,12 @@ it.for([150, 200, 250, 300])('a read has time after its tagged set, if iteration
   );
   expect(result).toEqual([undefined, 'new']);
 });
+
+it('a read is served behind an upload that waits for a silent node, and a set behind that', async () => {
+  using story = await storyWith({}, 1);
+  story.connect({ largeValues: true });
+  await story.getAll();
+  story.world.nodes.find((node) => !story.copiesOf(0).includes(node))?.pause();
+  const write = (cache: Henge) => [Buffer.alloc(30_000), 'new'].map((value) => cache.set(KEY, value, LONG_TIMEOUT));
+  expect(await readBehind(story, write)).toEqual(['old']);
+});

@@ -84,11 +84,9 @@ function awaitsTroubledNode({ draft, steadySinceMs }: Read, queue: ReadQueue, ms
   const { router, first, isOwnWork } = queue;
   if (first?.call?.is(Mark.AWAITS_COPIES)) return true;
   if (router.hasLostNode && router.isInDoubt(draft.key) && router.hasDetour(draft.key)) return true;
-  return isStalled(router, draft, {
-    steadySinceMs,
-    msLeft,
-    mayAwaitLostNode: !isOwnWork && !router.isInDoubt(draft.key),
-  });
+  // An upload takes long on sound nodes too.
+  const mayAwaitLostNode = (!isOwnWork || 2 * msLeft <= draft.deadlineMs) && !router.isInDoubt(draft.key);
+  return isStalled(router, draft, { steadySinceMs, msLeft, mayAwaitLostNode });
 }
 
 /** Sends a read on the connection of the writes before it. The draft may be reused afterwards. */
