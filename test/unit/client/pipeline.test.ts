@@ -1,5 +1,8 @@
+import { execFile } from 'node:child_process';
 import { setImmediate as nextIteration } from 'node:timers/promises';
-import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { Deadlines } from '../../../src/client/base/deadlines.js';
 import { Draft, rawDraft } from '../../../src/client/calls/call.js';
 import { SizesByPrefix } from '../../../src/client/calls/value-sizes.js';
@@ -34,8 +37,6 @@ beforeEach(() => {
   pipeline = new Pipeline({ inFlightMax: 10, unsentBytesMax: 1_024, sizes: new SizesByPrefix() }, deadlines, events);
   pipeline.attach((parts) => sent.push(...parts));
 });
-
-afterEach(() => void vi.restoreAllMocks());
 
 function read(key: string, deadlineMs = DEADLINE_MS): Promise<unknown> {
   const draft = new Draft();
@@ -94,18 +95,9 @@ it('lets no call wait for others if its deadline is only a few slow turns away',
 });
 
 it("sends requests while an app's test has frozen all timers, and moves the clock", async () => {
-  // Jest's fake timers hold back ticks too, though not those of Node's own code, which must go on after this test.
-  const ticks: (() => void)[] = [];
-  vi.spyOn(process, 'nextTick').mockImplementation((run, ...values) => void ticks.push(() => run(...values)));
-  vi.useFakeTimers({ toFake: ['setImmediate', 'setTimeout'] });
-  onTestFinished(() => {
-    vi.useRealTimers();
-    for (const run of ticks) run();
-  });
-  nowMs += PAUSE_MS;
-  void read('city:3');
-  for (let iterations = 0; iterations < ITERATIONS_MAX; iterations++) await nextIteration();
-  expect(written).toHaveLength(1);
+  const program = fileURLToPath(new URL('../../../dist-test/test/programs/frozen-pipeline.js', import.meta.url));
+  const { stdout: writes } = await promisify(execFile)(process.execPath, [program]);
+  expect(writes).toBe('1\n');
 });
 
 it('reads its socket before it writes after a pause, even if bytes from before the pause have just come', async () => {
