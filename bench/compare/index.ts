@@ -18,7 +18,7 @@ import { brokenGuarantees } from './guarantees.js';
 import { runLimited } from './limit.js';
 import type { CompareContext, Part, PartResult } from './part.js';
 import { FIXED_PARTS, TIMED_PARTS } from './parts/index.js';
-import { Progress } from './progress.js';
+import { Progress, type Screen } from './progress.js';
 import { SPEED_PARTS } from './speed/index.js';
 
 export const ALL_PARTS: readonly Part[] = [...APP_PARTS, ...FIXED_PARTS, goodputPart, ...SPEED_PARTS, ...TIMED_PARTS];
@@ -58,6 +58,8 @@ export interface Manner {
   readonly command: string;
   readonly isTiny: boolean;
   readonly isOffline: boolean;
+  /** Shows the progress; standard error by default. */
+  readonly screen?: Screen;
 }
 
 /**
@@ -89,7 +91,7 @@ function listOf<Name extends string>(flag: string, text: string, known: readonly
 export async function compare(
   outer: Context,
   { parts, workloads, opponents }: Comparison,
-  { command, isTiny, isOffline }: Manner,
+  { command, isTiny, isOffline, screen }: Manner,
 ): Promise<{ readonly report: Omit<Report, 'versions'>; readonly failures: readonly string[] }> {
   const at = new Date().toISOString();
   const { programs, skipped, notes } = gather(outer, opponents, isOffline);
@@ -100,7 +102,7 @@ export async function compare(
   const silent: CompareContext = { ...outer, programs, workloads, isTiny, untilMs: 0, progress: () => undefined };
   const plan = parts.map((part) => (isTiny ? TINY_PART_SECONDS : part.seconds(silent)));
   const planMs = plan.reduce((sum, seconds) => sum + seconds * 1_000, 0);
-  const progress = new Progress(plan);
+  const progress = new Progress(plan, screen);
   const limitMs = performance.now() + Math.max(LIMIT_MS_MIN, PLAN_SLACK * planMs);
   const context: CompareContext = {
     ...silent,

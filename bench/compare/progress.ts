@@ -8,7 +8,7 @@ const LINE_MS_MIN = 5_000;
 const TRUST_SECONDS = 60;
 const CLEAR_LINE = '\r\x1b[K';
 
-interface Screen {
+export interface Screen {
   readonly isTTY?: boolean;
   readonly columns?: number;
   write(text: string): unknown;

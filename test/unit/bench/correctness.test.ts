@@ -17,7 +17,8 @@ async function failuresOfSuite(measurement: Omit<Measurement, 'unit'>) {
 async function failuresOfComparison(result: PartResult) {
   const run = async () => ({ contenders: [contender('henge'), contender('redis')], ...result });
   const comparison = { parts: [{ name: 'part', seconds: () => 1, run }], workloads: [], opponents: [] };
-  const { report, failures } = await compare(context, comparison, { command: '', isTiny: true, isOffline: true });
+  const manner = { command: '', isTiny: true, isOffline: true, screen: { write: vi.fn() } };
+  const { report, failures } = await compare(context, comparison, manner);
   expect(report.notes).toEqual(failures);
   return failures;
 }
