@@ -1,6 +1,6 @@
 /** Sessions on full nodes: beside other items, under a flood of anonymous sessions, and without any protected room. */
 // @module-tag slow
-import { describe, expect, it, vi } from 'vitest';
+import { afterAll, describe, expect, it, vi } from 'vitest';
 import { HengeSessionStore, type SessionStoreOptions } from '../../src/adapters/session/index.js';
 import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
@@ -45,6 +45,7 @@ async function logIn(site: Site, ...paths: string[]) {
 const namesOf = (users: { name(): Promise<string> }[]) => Promise.all(users.map((user) => user.name()));
 
 const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+afterAll(() => warnings.mockRestore());
 
 it('keeps new and renewed sessions on a full node, which evicts unprotected ones', async () => {
   await using cluster = await TestCluster.start('a', ...SMALL);

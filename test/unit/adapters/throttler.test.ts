@@ -81,7 +81,7 @@ test.for([[7], ['text'], [null], [{ hits: [] }]])('a foreign value %j is replace
 });
 
 test('in an outage hits fail, or pass with skipOnError, and counting goes on afterwards', async () => {
-  vi.spyOn(process, 'emitWarning').mockReturnValue();
+  using _quiet = vi.spyOn(process, 'emitWarning').mockReturnValue();
   const { cache, hit } = setUp();
   const lenient = new HengeThrottlerStorage(cache, { name: 'api', skipOnError: true });
   await hit(5);
