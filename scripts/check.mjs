@@ -8,7 +8,6 @@
  *
  * With HENGE_RESULTS=FILE the totals are also written there as JSON: { passed, failed, ms }.
  */
-import { spawn } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,8 +16,11 @@ import { installNpmPackages } from './dependencies.mjs';
 import { inTurn } from './native/jobs.mjs';
 import { tidyNative } from './native-tidy.mjs';
 import { CHECK_PACKAGES, installActionlint, installDebianPackages, isOnPath } from './setup.mjs';
+import { run as runStep } from './testing/processes.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
+/** For a command that hangs. The slowest takes a few minutes. */
+const LIMIT = { ms: 30 * 60_000 };
 
 /** Each returns { isPassed, output }, or { skipped: reason }. */
 const CHECKS = {
@@ -108,7 +110,7 @@ async function checkPackage() {
 async function checkNative() {
   installDebianPackages(CHECK_PACKAGES);
   if (!isOnPath('clang-tidy')) return { skipped: 'clang-tidy is not installed' };
-  const failures = await tidyNative();
+  const failures = await tidyNative(LIMIT);
   return { isPassed: failures.length === 0, output: failures.join('\n') };
 }
 
@@ -117,16 +119,7 @@ function npx(command, ...commandArguments) {
   return run(join(ROOT, 'node_modules/.bin', command), ...commandArguments);
 }
 
-function run(command, ...commandArguments) {
-  return new Promise((resolve, reject) => {
-    const child = spawn(command, commandArguments, { cwd: ROOT, stdio: ['ignore', 'pipe', 'pipe'] });
-    let output = '';
-    const keep = (bytes) => {
-      output += bytes;
-    };
-    child.stdout.on('data', keep);
-    child.stderr.on('data', keep);
-    child.on('error', reject);
-    child.on('close', (status) => resolve({ isPassed: status === 0, output }));
-  });
+async function run(program, ...words) {
+  const { status, transcript } = await runStep(words, { program, isShown: false, limit: LIMIT });
+  return { isPassed: status === 0, output: transcript };
 }

@@ -2,6 +2,7 @@
  * Gets programs from Debian's packages, preferably without changing the system: a package is downloaded with the
  * dependencies that the system lacks, and unpacked below node_modules/. That needs no root, and runs no script of it.
  */
+
 import { spawnSync } from 'node:child_process';
 import {
   chmodSync,
@@ -16,6 +17,7 @@ import {
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { runInstaller } from './installer.mjs';
 
 export const UNPACKED = 'node_modules/.cache/debian';
 const FOLDER = fileURLToPath(new URL(`../${UNPACKED}`, import.meta.url));
@@ -96,7 +98,7 @@ export function installWithoutServices(names) {
 /** Shows the output only of a command that fails: dpkg prints hundreds of lines. */
 function run(command, commandArguments) {
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
-  const { status, stdout, stderr } = spawnSync(command, commandArguments, {
+  const { status, stdout, stderr } = runInstaller(command, commandArguments, {
     env,
     encoding: 'utf8',
     maxBuffer: Infinity,

@@ -3,10 +3,10 @@
  * package.json has the tools of the build, dependencies/shipped the libraries that the build bundles, and
  * dependencies/testing everything else. The last one is a workspace, which npm leaves out unless it is asked (.npmrc).
  */
-import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { runInstaller } from './installer.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const BUILD = ['', 'dependencies/shipped'];
@@ -49,7 +49,7 @@ export function installSeparatePackages(folder) {
 function cleanInstall(folder, flags) {
   const command = `npm ci ${flags} --include=dev --ignore-scripts --loglevel=error`;
   // On Windows npm is a batch file, which only a shell can run.
-  return spawnSync(command, { cwd: join(ROOT, folder), shell: true, stdio: ['ignore', 2, 2] }).status === 0;
+  return runInstaller(command, [], { cwd: join(ROOT, folder), shell: true, stdio: ['ignore', 2, 2] }).status === 0;
 }
 
 /**

@@ -2,11 +2,13 @@
  * Installs the servers, runtimes and the browser that some tests need. Uses plain Node, since it runs before any
  * package is installed. Takes little time when nothing is missing.
  */
+
 import { spawnSync } from 'node:child_process';
 import { accessSync, constants, existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { addUnpackedToPath, installWithoutServices, UNPACKED, unpack } from './debian.mjs';
+import { runInstaller } from './installer.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
@@ -181,5 +183,5 @@ export function isOnPath(command) {
 }
 
 function run(command, commandArguments) {
-  return spawnSync(command, commandArguments, { cwd: ROOT, stdio: 'inherit' }).status === 0;
+  return runInstaller(command, commandArguments, { cwd: ROOT, stdio: 'inherit' }).status === 0;
 }

@@ -19,11 +19,19 @@ import { FAILED_WHOLE, runScripts, runVitest } from './testing/runs.mjs';
 import { describeTime, describeTotals, sumOf } from './totals.mjs';
 
 const SLOWEST_SHOWN = 10;
+/**
+ * Time limits for one step of the set-up, one run of vitest, and one script. They are for steps that hang, and leave
+ * room for a busy machine that is three times slower. Vitest's workers have tighter ones (testing/watchdog.mjs).
+ */
+const QUICK_LIMITS_MINUTES = { setUp: 30, vitest: 60, script: 20 };
+const SLOW_LIMITS_MINUTES = { setUp: 120, vitest: 240, script: 240 };
 
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
 const [tierName, ...words] = process.argv.slice(2);
 if (!Object.hasOwn(TIERS, tierName)) refuse(`Usage: node scripts/test.mjs ${Object.keys(TIERS).join('|')} [WORD...]`);
 const tier = TIERS[tierName];
+const limitsMinutes = ['unit', 'main'].includes(tierName) ? QUICK_LIMITS_MINUTES : SLOW_LIMITS_MINUTES;
+const limitOf = (step) => ({ ms: limitsMinutes[step] * 60_000 });
 const named = words.filter((word) => Object.hasOwn(tier, word));
 const forVitest = words.filter((word) => !named.includes(word));
 
@@ -55,27 +63,26 @@ async function setUp(parts) {
   const programs = new Set(parts.flatMap((part) => part.programs ?? []));
   const releases = ['all', 'last'].find((which) => parts.some((part) => part.releases === which));
   const env = { HENGE_RELEASES: releases ?? 'none' };
-  const succeeds = async (name, ...rest) => (await run([`scripts/${name}.mjs`, ...rest], { env })).status === 0;
+  const options = { env, limit: limitOf('setUp') };
+  const succeeds = async (name, ...rest) => (await run([`scripts/${name}.mjs`, ...rest], options)).status === 0;
   const build = async () => (await succeeds('build')) && succeeds('releases');
   if (!installNpmPackages('all')) return false;
   const steps = [build(), tierName === 'unit' || succeeds('client'), succeeds('programs', ...programs)];
   return (await Promise.all(steps)).every(Boolean);
 }
 
-/** Scripts have no deadlines, so they run beside vitest, in the processor time that it leaves. */
+/** Scripts run beside vitest, in the processor time that it leaves, if any. So their limits count from its end. */
 async function runParts(parts) {
   const setUpLine = `set-up: ${describeTime(performance.now())}`;
-  const lanes = await Promise.all([
-    runInTurn(
-      parts.filter(({ files }) => files),
-      (part) => runVitest(part, forVitest),
-    ),
-    runInTurn(
-      parts.filter(({ scripts }) => scripts),
-      runScripts,
-    ),
-  ]);
-  const results = lanes.flat();
+  const ofVitest = runInTurn(
+    parts.filter(({ files }) => files),
+    (part) => runVitest(part, forVitest, limitOf('vitest')),
+  );
+  const ofScripts = runInTurn(
+    parts.filter(({ scripts }) => scripts),
+    (part) => runScripts(part, { ...limitOf('script'), after: ofVitest }),
+  );
+  const results = (await Promise.all([ofVitest, ofScripts])).flat();
   const files = results.flatMap((result) => result.files ?? []).sort((a, b) => b.ms - a.ms);
   const slowest = files.slice(0, SLOWEST_SHOWN).map(({ name, ms }) => `${describeTime(ms).padStart(13)}  ${name}`);
   if (slowest.length > 0) console.log(['', 'slowest files:', ...slowest].join('\n'));

@@ -2,12 +2,13 @@
  * Copies the built project, and gives the copy the newest versions on npm of the frameworks that have an adapter. The
  * same tests then run there, and this clone keeps the packages of its lock file.
  */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { dependenciesOf } from '../dependencies.mjs';
+import { runInstaller } from '../installer.mjs';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const FRAMEWORKS = [
@@ -43,7 +44,8 @@ function installNewest(folder) {
   const wanted = names.map((name) => `${name}@${VERSIONS[name] ?? 'latest'}`);
   // With --force, a package whose peer range lags behind does not keep the others from being tested.
   const flags = [`--prefix=${folder}`, '--force', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
-  if (spawnSync('npm', ['install', ...flags, ...wanted], { cwd: folder, stdio: 'inherit' }).status !== 0) return false;
+  if (runInstaller('npm', ['install', ...flags, ...wanted], { cwd: folder, stdio: 'inherit' }).status !== 0)
+    return false;
   for (const name of names) {
     console.log(name, JSON.parse(readFileSync(join(folder, 'node_modules', name, 'package.json'), 'utf8')).version);
   }

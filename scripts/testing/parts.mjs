@@ -7,7 +7,7 @@
  * @property {boolean} [isSlow] runs their slow tests, and not the others
  * @property {boolean} [isNewest] runs their quick tests too, and all with npm's newest frameworks (newest.mjs)
  * @property {string} [title] runs only the tests with this in their full title
- * @property {string[][]} [scripts] scripts that end with a line `N passed, N failed`, and have no deadlines
+ * @property {string[][]} [scripts] scripts that end with a line `N passed, N failed`, and pass however slowly they run
  * @property {string[]} [programs] what scripts/programs.mjs installs beforehand
  * @property {'all' | 'last'} [releases] the releases that are built beforehand
  */

@@ -1,6 +1,7 @@
 /**
  * Runs one part of a tier, and counts its tests.
  * @typedef {import('./parts.mjs').Part} Part
+ * @typedef {import('./processes.mjs').Limit} Limit
  * @typedef {import('../totals.mjs').Totals & { files?: { name: string, ms: number }[] }} Result
  */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -18,9 +19,10 @@ const SLOW = '(slow && !smoke)';
 /**
  * @param {Part} part
  * @param {string[]} words further arguments for vitest
+ * @param {Limit} limit
  * @returns {Promise<Result>}
  */
-export async function runVitest({ files, isSlow = false, isNewest = false, title, releases = 'none' }, words) {
+export async function runVitest({ files, isSlow = false, isNewest = false, title, releases = 'none' }, words, limit) {
   const cwd = isNewest ? copyWithNewest() : undefined;
   if (isNewest && cwd === undefined) return FAILED_WHOLE;
   const shown = IS_VERBOSE ? 'default' : './scripts/testing/short-reporter.mjs';
@@ -33,18 +35,20 @@ export async function runVitest({ files, isSlow = false, isNewest = false, title
   const { status, report } = await runReporting(['node_modules/vitest/vitest.mjs', 'run', ...words, ...options], {
     env,
     cwd,
+    limit,
   });
   return withStatus(report ?? FAILED_WHOLE, status);
 }
 
 /**
  * @param {Part} part
+ * @param {Limit} limit for each script
  * @returns {Promise<Result>}
  */
-export async function runScripts({ scripts }) {
+export async function runScripts({ scripts }, limit) {
   const results = [];
   for (const script of scripts) {
-    const { status, output, transcript, report } = await runReporting(script, { isInBackground: true });
+    const { status, output, transcript, report } = await runReporting(script, { isInBackground: true, limit });
     const [, passed = 0, failed = 1] = /(\d+) passed, (\d+) failed\s*$/.exec(output) ?? [];
     const result = withStatus({ ...report, passed: Number(passed), failed: Number(failed) }, status);
     const command = `node ${script.join(' ')}`;
