@@ -1,0 +1,5 @@
+/** Never finishes loading. */
+import { useUpLimit } from './faults.mjs';
+
+useUpLimit();
+await new Promise(() => {});
