@@ -11,10 +11,11 @@ import { join } from 'node:path';
 import { TestRunner, vi } from 'vitest';
 import { Globals, isOfNode } from './globals.mjs';
 
-/** For an import, and beyond the timeout of a test or hook. Either takes seconds, even on a busy machine. */
-const GRACE_MS = 3 * 60_000;
-/** Slow integration files build packages or start servers while they are imported. */
-const SLOW_GRACE_MS = 20 * 60_000;
+/**
+ * For an import, and beyond the timeout of a test or hook. In `npm test` an import takes seconds. Elsewhere it may
+ * build old releases or install frameworks.
+ */
+const GRACE_MS = (process.env.HENGE_TIER === 'main' ? 3 : 60) * 60_000;
 
 // Tests may fake these.
 const { renameSync, writeFileSync } = fs;
@@ -28,7 +29,6 @@ let reports = 0;
 
 export default class Runner extends TestRunner {
   #isIntegration = this.config.name === 'integration';
-  #graceMs = this.#isIntegration && process.env.HENGE_TIER !== 'main' ? SLOW_GRACE_MS : GRACE_MS;
   #file = '';
   #step = '';
   /** @type {number | undefined} */
@@ -95,7 +95,7 @@ export default class Runner extends TestRunner {
   #report(step) {
     this.#step = step;
     /** @type {import('./watchdog.mjs').Progress} */
-    const progress = { count: ++reports, file: this.#file, step, limitMs: this.#timeoutMsMax + this.#graceMs };
+    const progress = { count: ++reports, file: this.#file, step, limitMs: this.#timeoutMsMax + GRACE_MS };
     writeFileSync(`${PROGRESS_FILE}.new`, JSON.stringify(progress));
     renameSync(`${PROGRESS_FILE}.new`, PROGRESS_FILE);
   }
@@ -108,7 +108,6 @@ export default class Runner extends TestRunner {
     if (!this.#isIntegration || names.length > 0) this.#globals.restore();
     if (names.length === 0) return;
     const error = { name: 'Error', message: `${file.name} left globals replaced: ${names.join(', ')}` };
-    file.mode = 'run'; // A skipped file would not count as failed.
     file.result = { ...file.result, state: 'fail', errors: [...(file.result?.errors ?? []), error] };
   }
 }

@@ -33,7 +33,7 @@ export default class TotalsReporter {
 
   #totalsOf(file) {
     // The worker of an unfinished file has crashed, or was ended.
-    const hasFailed = !['passed', 'skipped'].includes(file.state());
+    const hasFailed = file.errors().length > 0 || !['passed', 'skipped'].includes(file.state());
     const fallback = hasFailed ? 'its file failed' : 'see the condition in its file';
     const printed = this.#printed.get(file.id)?.join('; ') ?? `${fallback} (${file.relativeModuleId})`;
     const titles = testsOf(file, 'failed').map((test) => `${file.relativeModuleId} > ${test.fullName}`);

@@ -2,7 +2,8 @@
 import { beforeAll, expect, it } from 'vitest';
 import { progress } from './faults.mjs';
 
-const HOUR_MS = 3_600_000;
+/** Far beyond the watchdog's own limit. */
+const DAY_MS = 86_400_000;
 
-beforeAll(() => expect(progress().limitMs).toBeGreaterThan(HOUR_MS), HOUR_MS);
-it('may take hours', { timeout: 2 * HOUR_MS }, () => expect(progress().limitMs).toBeGreaterThan(2 * HOUR_MS));
+beforeAll(() => expect(progress().limitMs).toBeGreaterThan(DAY_MS), DAY_MS);
+it('may take days', { timeout: 2 * DAY_MS }, () => expect(progress().limitMs).toBeGreaterThan(2 * DAY_MS));
