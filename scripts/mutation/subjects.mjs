@@ -21,6 +21,7 @@ export const SOURCES = [
   'control/waits',
   'health/headroom',
   'health/judgement',
+  'health/stalls',
   'health/timeouts',
   'worker/failover',
 ].map((name) => `src/cluster/${name}.ts`);
@@ -41,6 +42,8 @@ export const TESTS = [
   'judgement',
   'progress',
   'relief',
+  'stalls',
   'timeouts',
+  'unreported-links',
   'value-room',
 ].map((name) => `test/unit/cluster/${name}.test.ts`);

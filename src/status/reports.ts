@@ -19,6 +19,8 @@ export interface Holdings extends ItemCounts {
 export type LinkFigures = Pick<LinkHealth, 'peer' | 'state' | 'roundTripMs' | 'lagMs'>;
 
 export interface PeerFigures {
+  /** Members to which each new link stalls. A worker adds those that it cannot dial. */
+  readonly unreachable?: readonly string[];
   readonly links: readonly LinkFigures[];
   /** The node's own replicas have lagged for a while. */
   readonly isLagging: boolean;

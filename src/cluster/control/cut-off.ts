@@ -11,6 +11,9 @@
  * A link is broken at once if both ends agree: one gets no responses, and the other receives nothing. A node that is
  * paused agrees to nothing, and one on a full link receives bytes. Failed dials need no agreement, and take longer.
  *
+ * All that needs the registry to carry the reports. A node whose lease is renewed while its own report does not come
+ * back (echo.ts) can neither agree nor see the others agree, so it goes by what it measures itself.
+ *
  * The node comes back like any other, when the coordinator's probe reaches it. It waits longer after each time, because
  * the coordinator may reach it although most others do not.
  */
@@ -18,6 +21,8 @@
 import { backoffMs } from '../../protocol/index.js';
 import { confirmationMs } from '../health/timeouts.js';
 import { type AliveRecord, type EpochRecord, participantsOf } from '../records.js';
+import type { ClusterReport } from '../worker/env.js';
+import { Echo } from './echo.js';
 import type { ControlEnv } from './env.js';
 import type { Member } from './member.js';
 import { Silence } from './silence.js';
@@ -52,6 +57,22 @@ export function memberCutOff(links: Links, mustAgree = false): string | undefine
   const [first] = cutOff;
   if (first === undefined || 2 * cutOff.length >= present.length) return undefined;
   return keepsCopiesWithout(first, links) ? first : undefined;
+}
+
+/**
+ * Whether a node should step aside by its own report alone. Missing responses count only if each new link stalls: on
+ * a full link they are late too.
+ */
+export function isCutOffByOwnReport(
+  name: string,
+  report: Pick<ClusterReport, 'unreachable' | 'unheard' | 'stalled'>,
+  links: Links,
+): boolean {
+  const { unreachable, unheard = [], stalled = [] } = report;
+  const own = links.alive.get(name);
+  if (own === undefined) return false;
+  const alive = new Map(links.alive).set(name, { ...own, unreachable: [...unreachable, ...unheard, ...stalled] });
+  return memberCutOff({ ...links, alive }) === name;
 }
 
 /**
@@ -94,7 +115,9 @@ function keepsCopiesWithout(member: string, links: Links): boolean {
 export interface CutOffParts {
   readonly self: string;
   readonly ttlMs: number;
-  readonly member: Pick<Member, 'copies' | 'stepAside'>;
+  readonly member: Pick<Member, 'copies' | 'hasLease' | 'isListed' | 'giveUpLease' | 'stepAside'>;
+  /** The newest epoch that this node knows, also from a peer, shows it as away. */
+  readonly isKnownAway: () => boolean;
 }
 
 // Stryker disable all: the rest is no pure decision.
@@ -102,6 +125,7 @@ export class CutOff {
   /** The node has stepped aside, and has not been taken back yet. */
   isOut = false;
   readonly #confirmation = new Silence();
+  readonly #echo = new Echo();
   #calmLooks = 0;
   /** When the node last stepped aside, and for how long at least. */
   #last: { readonly atMs: number; readonly forMs: number; readonly repeats: number } | undefined;
@@ -121,9 +145,31 @@ export class CutOff {
     const isCutOff = !this.#isAside && memberCutOff(links) === self;
     const cutOffMs = this.#confirmation.look(isCutOff ? this.#calmLooks : ++this.#calmLooks, nowMs);
     const isAgreed = isCutOff && memberCutOff(links, true) === self;
-    if (cutOffMs >= (isAgreed ? confirmationMs(this.parts.ttlMs) : CONFIRM_MS)) this.#stepAside(nowMs);
+    const isConfirmed = cutOffMs >= (isAgreed ? confirmationMs(this.parts.ttlMs) : CONFIRM_MS);
+    if (this.#isCutOffUnreported(links, nowMs) || isConfirmed) this.#stepAside(nowMs);
     else if (!this.#isAside) this.isOut &&= !isPresent;
     else if (this.#mayReturn(links, isPresent, nowMs)) this.#setAside(false);
+    this.#endUnconfirmedLease(links);
+  }
+
+  /**
+   * Renewals may reach the registry although their responses are dropped, and nobody probes a node with a lease. The
+   * node does not step aside, since the registry may be down for all.
+   */
+  #endUnconfirmedLease(links: Links): void {
+    const { self, member } = this.parts;
+    const { stalling } = member.copies;
+    if (stalling === undefined || member.hasLease || !member.isListed) return;
+    if (isCutOffByOwnReport(self, { unreachable: stalling }, links)) member.giveUpLease();
+  }
+
+  /** A lease that holds for its whole life after a report was renewed meanwhile, so others can declare the node away. */
+  #isCutOffUnreported(links: Links, nowMs: number): boolean {
+    const { self, ttlMs, member, isKnownAway } = this.parts;
+    const { copies: own, hasLease } = member;
+    if (this.#echo.look({ own, echoed: links.alive.get(self), hasLease }, nowMs) < ttlMs) return false;
+    // Nobody links to a node that is away.
+    return !isKnownAway() && isCutOffByOwnReport(self, own, links);
   }
 
   #stepAside(nowMs: number): void {

@@ -143,7 +143,7 @@ export class Member {
     this.#isAside = isAside;
     // With `fence` the next lease lifts the fence.
     if (isAside || !this.options.isFencing) this.env.setFence(Number(isAside));
-    if (isAside) this.#giveUpLease();
+    if (isAside) this.giveUpLease();
     this.step();
   }
 
@@ -186,6 +186,8 @@ export class Member {
       links,
       brokenLinks,
       lostPeers,
+      stalled,
+      stalling,
       hiddenSlots,
       awaitingSlots,
       ledSlots,
@@ -260,10 +262,11 @@ export class Member {
     const isAnswering = silentMs < this.options.ttlMs;
     if (isAnswering !== this.isAnswering) this.env.log(isAnswering ? 'workers-answer' : 'workers-silent', {});
     this.isAnswering = isAnswering;
-    if (!isAnswering) this.#giveUpLease();
+    if (!isAnswering) this.giveUpLease();
   }
 
-  #giveUpLease(): void {
+  /** The next step() asks for a new one, unless the node is aside or its workers are silent. */
+  giveUpLease(): void {
     const lease = this.#lease;
     if (lease === undefined) return;
     this.#forgetLease();

@@ -137,7 +137,12 @@ export class ControlPlane {
       alive: this.#leases.alive,
       presentMember: (name) => this.#presentMember(name),
     });
-    this.#cutOff = new CutOff(env, { self: options.name, ttlMs: options.ttlMs, member: this.member });
+    this.#cutOff = new CutOff(env, {
+      self: options.name,
+      ttlMs: options.ttlMs,
+      member: this.member,
+      isKnownAway: () => this.view.members.some(({ name, state }) => name === options.name && state === 'away'),
+    });
     this.stopPermit = new StopPermit(env, {
       self: options.name,
       member: this.member,

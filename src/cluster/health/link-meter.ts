@@ -7,6 +7,7 @@
  */
 import type { LinkReading } from '../../store/index.js';
 import { Silence } from '../control/silence.js';
+import { Stalls } from './stalls.js';
 
 export const SLOW_MS = 30;
 /** Calls that need a link with this delay miss the default deadline. Streams are paced far below it. */
@@ -40,6 +41,9 @@ export class LinkMeter {
   /** For how long the peer has responded to nothing, and sent nothing. Both count from the first time that it did. */
   noResponseMs = 0;
   unheardMs = 0;
+  /** Of this node's link, and of the peer's links. */
+  readonly outboundStalls = new Stalls();
+  readonly inboundStalls = new Stalls();
   readonly #responses = new Silence();
   readonly #bytes = new Silence();
   #respondedAtMs = 0;
@@ -61,6 +65,8 @@ export class LinkMeter {
     this.#firstHeardAtMs ??= heardAtMs;
     if (this.#respondedAtMs > 0 || heardAtMs > this.#firstHeardAtMs)
       this.unheardMs = this.#bytes.look(heardAtMs, nowMs);
+    this.outboundStalls.look(this.noResponseMs, nowMs, reading.connection);
+    this.inboundStalls.look(this.unheardMs, nowMs);
     // A slot that must be sent whole is owed since time 0, so the lag grows no faster than the clock.
     this.#lagMs = Math.min(reading.owedMs, this.#lagMs + nowMs - (this.#lookedAtMs ?? nowMs));
     this.#lookedAtMs = nowMs;

@@ -265,7 +265,7 @@ export class WorkerCore {
 
   #probed(id: number): Buffer {
     const { self, arena } = this.env;
-    const { unreachable } = this;
+    const unreachable = [...new Set([...this.unreachable, ...this.#maintenance.stalling])];
     // Read first: an epoch that is installed meanwhile may leave items to drop.
     const epoch = arena.epoch();
     const isMember = this.topology?.epoch === epoch && this.topology.members.some((one) => one.number === self.number);

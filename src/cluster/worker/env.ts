@@ -50,6 +50,10 @@ export interface ClusterReport
   readonly brokenLinks: readonly string[];
   /** Names of the members that it has had no link to for some seconds. */
   readonly unreachable: readonly string[];
+  /** Names of the members to which each new link stalls. */
+  readonly stalled?: readonly string[];
+  /** The same in either direction. */
+  readonly stalling?: readonly string[];
   /** Names of the members whose link has ended, and is not open again. */
   readonly lostPeers: readonly string[];
 }

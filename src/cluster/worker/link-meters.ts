@@ -34,12 +34,18 @@ export class LinkMeters {
   }
 
   /** What other nodes must learn at once. */
-  get faults(): Pick<ClusterReport, 'unanswered' | 'unheard' | 'isLagging'> {
-    const unanswered = this.all.filter(({ state }) => state === 'silent').map(({ peer }) => peer);
-    const unheard = [...this.#peers.values()].filter(({ isUnheard }) => isUnheard).map(({ health }) => health.peer);
+  get faults(): Pick<ClusterReport, 'unanswered' | 'unheard' | 'stalled' | 'stalling' | 'isLagging'> {
+    const unanswered = this.#names(
+      ({ health, meter }) => health.state === 'silent' || meter.outboundStalls.isRecurring,
+    );
+    const unheard = this.#names(({ isUnheard, meter }) => isUnheard || meter.inboundStalls.isRecurring);
+    const stalled = this.#names(({ meter }) => meter.outboundStalls.isRecurring);
+    const stalling = this.#names(({ meter }) => meter.outboundStalls.isRecurring || meter.inboundStalls.isRecurring);
     return {
       ...(unanswered.length > 0 && { unanswered }),
       ...(unheard.length > 0 && { unheard }),
+      ...(stalled.length > 0 && { stalled }),
+      ...(stalling.length > 0 && { stalling }),
       ...(this.#laggingLooks >= LAGGING_LOOKS && { isLagging: true }),
     };
   }
@@ -101,6 +107,10 @@ export class LinkMeters {
     }
     this.#peers = peers;
     this.#laggingLooks = isLagging ? this.#laggingLooks + 1 : 0;
+  }
+
+  #names(isMeant: (peer: Measured) => boolean): string[] {
+    return [...this.#peers.values()].filter(isMeant).map(({ health }) => health.peer);
   }
 
   #detach(number: number): void {

@@ -267,6 +267,11 @@ export class MaintenanceWorker {
     if (this.env.native.discardedByClears() > 0) this.env.log('clears-missed', {});
   }
 
+  /** Empty in the other workers, which measure no links. */
+  get stalling(): readonly string[] {
+    return this.#links.faults.stalling ?? [];
+  }
+
   /** Reports at once what other nodes wait for, and the rest, which changes all the time, once a second. */
   #report(survey: Survey): void {
     const nowMs = this.env.monoMs();

@@ -316,8 +316,13 @@ export class Daemon implements NodeState {
   }
 
   #peerFigures(): PeerFigures {
-    const { links, isLagging = false } = this.#plane.member.copies;
-    return { links: this.#links.read(links, performance.now()), isLagging, slowness: this.#plane.health };
+    const { links, isLagging = false, stalled = [] } = this.#plane.member.copies;
+    return {
+      links: this.#links.read(links, performance.now()),
+      isLagging,
+      slowness: this.#plane.health,
+      unreachable: stalled,
+    };
   }
 
   get regions(): RegionsStatus {

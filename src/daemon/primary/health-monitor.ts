@@ -22,7 +22,7 @@ export function clusterFacts(
   registry: Registry,
   certificates: Certificates | undefined,
 ): Omit<NodeFacts, 'isDraining' | 'isAnswering' | 'isFenced' | 'slotsLed'> {
-  const { clocks, brokenLinks } = plane.member.copies;
+  const { clocks, brokenLinks, stalled = [] } = plane.member.copies;
   return {
     hasLease: plane.member.hasLease,
     self: plane.self,
@@ -33,11 +33,14 @@ export function clusterFacts(
     isCoordinator: plane.isCoordinator,
     isClockOff: plane.member.isClockOff,
     peerClocksAheadMs: Object.values(clocks.peersAheadMs),
-    brokenLinks: [...brokenLinks, ...plane.unreached],
+    brokenLinks: [...brokenLinks, ...stalled.map(whyStalled), ...plane.unreached],
     certificate: certificates?.state,
     expiring: expiryWarnings(expiriesOf(plane, registry, certificates), Date.now()),
   };
 }
+
+const whyStalled = (name: string): string =>
+  `each new link to ${name} stalls: the path may drop large packets, so check its MTU`;
 
 /** How often the findings are compared with the previous ones, to log changes. */
 const LOOK_MS = 500;

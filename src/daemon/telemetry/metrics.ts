@@ -182,7 +182,10 @@ const METRICS: readonly MetricRow[] = [
     ({ copies, name, topology: { members } }) =>
       members
         .filter((member) => member.name !== name)
-        .map((member) => [member.name, Number(member.state !== 'away' && copies.unreachable.includes(member.name))]),
+        .map((member) => [
+          member.name,
+          Number(member.state !== 'away' && [...copies.unreachable, ...(copies.stalled ?? [])].includes(member.name)),
+        ]),
     'peer',
   ],
   [

@@ -275,7 +275,7 @@ export class Control {
       losses: this.health.losses,
       overload: this.health.overload,
       ...this.health.peers,
-      unreachable: this.core.unreachable,
+      unreachable: [...new Set([...this.core.unreachable, ...(this.health.peers?.unreachable ?? [])])],
       isCoordinator: this.health.isCoordinator,
       isFenced: this.health.reasons.some(({ code }) => code === 'fenced'),
       clockAheadMs: this.core.clocks.aheadMs ?? 0,
