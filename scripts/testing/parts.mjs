@@ -31,7 +31,7 @@ const usesReleases = having(/RELEASES\b|\bFIRST_RELEASE\b/);
 /** A slow file belongs to the first topic that fits its name. The last one takes the rest, so no file is left out. */
 const TOPICS = {
   // A part of its own, since its nine nodes and their clients need the machine.
-  'open-loads': { names: /^release-loads/, releases: 'last' },
+  'open-loads': { names: /^release-loads/, releases: 'all' },
   compatibility: { names: /release|migration|^(public-surface|feature-gate)/ },
   packages: { names: /^(install|packages|image|dev-container|native-build|demo|three-machines|init|systemd)/ },
   platforms: { names: /^(arm64|kernel-headers|runtimes|text|processor)/, programs: ['runtimes'] },

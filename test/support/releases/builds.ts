@@ -79,8 +79,10 @@ export const PRE_QUOTA_RELEASES = RELEASES.filter((release) => !QUOTA_RELEASES.i
 export const PROVISIONAL_RELEASES = QUOTA_RELEASES.filter(({ name }) => name !== '07e65c78');
 /** Those from version 0.6.0 on, which also slow writers down, load lists, and know the sizes of their values. */
 export const THROTTLING_RELEASES = PROVISIONAL_RELEASES.filter(({ name }) => name !== 'd5038ba3');
-/** The last release, or the one that HENGE_BASELINE puts in its place. Undefined if this clone's history lacks it. */
-export const BASELINE = ALL_RELEASES.find(({ name }) => name === last);
+/** 0.6.0 fails calls that 0.5.0 serves, so it cannot be the only measure. */
+const compared = process.env.HENGE_BASELINE !== undefined || BUILT === 'last' ? [last] : ['d5038ba3', last];
+/** The commits that loads are compared with, each with its build unless this clone's history lacks it. */
+export const BASELINES = compared.map((commit) => [commit, ALL_RELEASES.find(({ name }) => name === commit)] as const);
 /** Undefined if this clone's history lacks it. */
 export const FIRST_RELEASE = ALL_RELEASES.find(({ name }) => name === 'ddd0d02');
 

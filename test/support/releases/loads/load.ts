@@ -2,8 +2,12 @@
  * An open load: an app that begins calls at a fixed rate, whether or not earlier ones have ended. So a client that
  * spends a round trip on each call of a hot key falls behind, and its calls miss their deadlines.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type { ConnectOptions, Henge } from '../../../../src/client/index.js';
 import type { Build } from '../builds.js';
+
+/** What a condition does to a node, as its clients see it. `lost` includes an overload. */
+export type Harm = 'none' | 'slow' | 'lost';
 
 export interface App {
   readonly deadlineMs: number;
@@ -13,18 +17,30 @@ export interface App {
   /** The load's name. Its keys belong in a namespace of this name, since all loads share a cluster. */
   readonly name: string;
   readonly keys: readonly string[];
+  readonly harm: Harm;
   /** Registers what must end before the client closes. */
-  own<T extends AsyncDisposable>(resource: T): T;
+  readonly own: Own;
 }
+
+export type Own = <T extends Disposable | AsyncDisposable>(resource: T) => T;
 
 /** Kinds of calls, by name. A call rejects if the app was not served. `draw` is a seeded number in [0, 1). */
 export type Calls = Record<string, (key: string, draw: number) => Promise<unknown>>;
 
-export interface Load {
-  readonly name: string;
-  readonly options?: ConnectOptions;
+/** How calls are drawn. */
+export interface Pace {
   /** Kinds that are drawn a tenth as often as the others. */
   readonly rare?: readonly string[];
+  readonly callsPerStep?: number;
+  /** No key is hot. */
+  readonly isEven?: boolean;
+}
+
+export interface Load extends Pace {
+  readonly name: string;
+  readonly options?: ConnectOptions;
+  /** It offers more than the cluster carries, so its calls may fail. Only its bystanders are compared. */
+  readonly isOverload?: boolean;
   prepare(app: App): Promise<Calls>;
 }
 
@@ -33,6 +49,15 @@ export const STOCKED = { ack: 'all', deadlineMs: 30_000 } as const;
 
 /** A failure that is no error of Henge's, such as a status 429. */
 export const unserved = (code: string): Error => Object.assign(new Error(code), { code });
+
+/** A call succeeded with a result that it must not have. */
+export const wrong = (code: string): Error => Object.assign(unserved(code), { isWrongResult: true });
+
+/** For a read of a key that nothing deletes. */
+export function expectValue(found: unknown, expected: unknown): void {
+  if (found === undefined || found === null) throw wrong('MISS');
+  if (!isDeepStrictEqual(found, expected)) throw wrong('OTHER_VALUE');
+}
 
 /** For a call that hides its failure in a miss or in `false`. */
 export async function present<T>(call: Promise<T>): Promise<NonNullable<T>> {

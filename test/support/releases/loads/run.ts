@@ -1,138 +1,109 @@
 /**
- * Runs loads on several builds, and counts their failures. Each side has a new cluster of three, and a client for each
- * load. All sides make their calls in step, so a stall of the machine hits them alike.
- *
- * The link is so slow, and the deadline so long, that round trips decide a call's fate and processor time does not.
- * Neither does the moment of a failover: a silent node keeps its lease until all ordinary deadlines have passed. Then
- * it is killed, and calls with a longer deadline go on at the next leader.
+ * Runs loads on several builds under one condition. Each side has a new cluster, a client for each load, and the
+ * bystanders. All sides make their calls in step, so a stall of the machine hits them alike.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Cluster } from '../../../../rig/cluster.js';
-import { FaultProxy } from '../../../../rig/network/proxy.js';
 import type { ConnectOptions } from '../../../../src/client/index.js';
-import { seededRandom } from '../../seeded-random.js';
-import type { Build } from '../builds.js';
-import type { Calls, Load } from './load.js';
+import { BYSTANDER_PACE, hengeBystander, redisBystander } from './bystanders.js';
+import { Caller, type Tally } from './caller.js';
+import type { Condition } from './condition.js';
+import type { Calls, Load, Own } from './load.js';
+import { openStage, type Side } from './stage.js';
 
-/** In each direction. A deadline lasts 15 round trips, and the hot key gets about three calls in each. */
-const DELAY_MS = 150;
-const TIMES = { deadlineMs: 4_500, suspectAfterMs: 1_000, connectDeadlineMs: 30_000 };
-/** A step lasts one round trip. Its calls begin together, which saves most of the system calls. */
-const STEPS = 36;
-const CALLS_PER_STEP = 4;
-const SILENT_FROM_STEP = 6;
-/** With more, a slow core would add to the round trips. */
-const LOADS_AT_ONCE_MAX = 12;
-/** Enough for the silent node to lead some, to be the replica of others, and to lack the rest. */
-const KEYS = Array.from({ length: 12 }, (_, index) => String(index));
-const HOT_SHARE = 0.7;
-const WORDS = ['--rf=2', '--memory=128mb', '--lease-ttl=1m', '--demote-slow-nodes=false'];
-
-export interface Side {
-  readonly client: Build;
-  readonly nodes: Build;
-}
+const STEP_MS = 100;
+/** The client's default. */
+const DEADLINE_MS = 1_000;
+const CONNECT_DEADLINE_MS = 30_000;
 
 export interface Run {
+  readonly condition: Condition;
+  /** Some of the condition's loads. */
   readonly loads: readonly Load[];
-  readonly hasSilentNode: boolean;
   readonly seed: number;
 }
 
-/** The outcomes of one kind of call in one load. */
-export interface Tally {
-  readonly side: Side;
-  readonly load: string;
-  readonly kind: string;
-  calls: number;
-  /** The code of each failure. */
-  readonly failures: string[];
-}
-
 export async function runLoads(sides: readonly Side[], run: Run): Promise<Tally[]> {
-  const tallies: Tally[] = [];
-  for (let at = 0; at < run.loads.length; at += LOADS_AT_ONCE_MAX) {
-    tallies.push(...(await runTogether(sides, { ...run, loads: run.loads.slice(at, at + LOADS_AT_ONCE_MAX) })));
-  }
-  return tallies;
-}
-
-async function runTogether(sides: readonly Side[], run: Run): Promise<Tally[]> {
+  const { phases, stepMs = STEP_MS, turnMs, end } = run.condition;
   await using resources = new Resources();
-  const prepared = await Promise.all(sides.map((side) => prepare(side, run, resources)));
+  const preparations = sides.map((side) => prepare(side, run, resources.own));
+  // If one side fails, the others must have registered their resources before those end.
+  await Promise.allSettled(preparations);
+  const prepared = await Promise.all(preparations);
   const callers = prepared.flatMap(({ callers }) => callers);
-  const silent = run.hasSilentNode ? prepared.map(({ cluster }) => cluster.node('c')) : [];
 
+  if (turnMs !== undefined) resources.own(slowEventLoop(turnMs));
   const open: Promise<void>[] = [];
-  for (let step = 0; step < STEPS; step++) {
-    if (step === SILENT_FROM_STEP) for (const node of silent) node.signalAll('SIGSTOP');
-    for (const caller of callers) open.push(...Array.from({ length: CALLS_PER_STEP }, () => caller.call()));
-    // Two timers, as on the link, and no catching up: a busy machine slows the load down with the round trips.
-    await sleep(DELAY_MS);
-    await sleep(DELAY_MS);
+  for (const { name = '', steps, begin } of phases) {
+    await Promise.all(prepared.map(({ stage }) => begin?.(stage)));
+    for (let step = 0; step < steps; step++) {
+      for (const caller of callers) open.push(...caller.step(name));
+      // Two timers, as on a delayed link, and no catching up: a busy machine slows the load down with the round trips.
+      await sleep(stepMs / 2);
+      await sleep(stepMs / 2);
+    }
   }
-  await Promise.all([...open, ...silent.map((node) => sleep(TIMES.deadlineMs).then(() => node.kill()))]);
-  return callers.flatMap(({ tallies }) => tallies);
+  await Promise.all([...open, ...prepared.map(({ stage }) => end?.(stage))]);
+  const overloads = run.loads.filter(({ isOverload }) => isOverload).map(({ name }) => name);
+  return callers.flatMap(({ tallies }) => tallies).filter(({ caller }) => !overloads.includes(caller));
 }
 
-async function prepare(side: Side, { loads, seed }: Run, { own }: Resources) {
-  const cluster = await own(new Cluster({ main: side.nodes.main, words: WORDS })).bootstrap('abc');
-  await cluster.isInSync();
-  const link = await delayedLink(cluster, own);
-  const callers = loads.map(async (load) => {
-    const client = own(await side.client.Henge.connect({ ...link, ...TIMES, ...load.options }));
-    const calls = await load.prepare({ build: side.client, client, name: load.name, keys: KEYS, own, ...TIMES });
-    return new Caller(load, calls, { side, seed });
-  });
-  return { cluster, callers: await Promise.all(callers) };
-}
-
-/** The only seed is node a, which stays healthy. */
-async function delayedLink(cluster: Cluster, own: Resources['own']): Promise<ConnectOptions> {
-  const addressMap: Record<string, string> = {};
-  for (const address of cluster.seeds) {
-    addressMap[address] = own(await FaultProxy.open(address, { delayMs: DELAY_MS })).address;
-  }
-  return { seeds: Object.values(addressMap).slice(0, 1), addressMap };
-}
-
-/** Makes a load's calls. Their sequence depends on the seed alone, never on results. */
-class Caller {
-  readonly tallies: readonly Tally[];
-  readonly #weighted: readonly Tally[];
-  readonly #random: () => number;
-  readonly #hotKey: string;
-
-  constructor(
-    { name, rare }: Load,
-    private readonly calls: Calls,
-    { side, seed }: { readonly side: Side; readonly seed: number },
-  ) {
-    this.tallies = Object.keys(calls).map((kind) => ({ side, load: name, kind, calls: 0, failures: [] }));
-    this.#weighted = this.tallies.flatMap((tally) => Array(rare?.includes(tally.kind) ? 1 : 10).fill(tally));
-    this.#random = seededRandom(seed);
-    this.#hotKey = this.#pick(KEYS);
-  }
-
-  async call(): Promise<void> {
-    const tally = this.#pick(this.#weighted);
-    const key = this.#random() < HOT_SHARE ? this.#hotKey : this.#pick(KEYS);
-    tally.calls++;
-    await this.calls[tally.kind]?.(key, this.#random()).catch((error) =>
-      tally.failures.push(error.code ?? error.cause?.code ?? String(error)),
+async function prepare(side: Side, { condition, loads, seed }: Run, own: Own) {
+  const stage = await openStage(side, condition, own);
+  const { keys, link } = stage;
+  const deadlineMs = condition.times?.deadlineMs ?? DEADLINE_MS;
+  const connect = async (options?: ConnectOptions) =>
+    own(
+      await side.client.Henge.connect({
+        ...link,
+        ...condition.times,
+        connectDeadlineMs: CONNECT_DEADLINE_MS,
+        ...options,
+      }),
     );
-  }
+  const bystander = (name: string) => ({
+    name: `bystander-${name}`,
+    keys,
+    deadlineMs: condition.bystanderDeadlineMs ?? deadlineMs,
+  });
+  const standBy = (calls: Calls, origin: { caller: string; load?: string }) =>
+    new Caller({ side, ...origin }, calls, { ...BYSTANDER_PACE, keys, seed });
 
-  #pick<T>(all: readonly T[]): T {
-    return all[Math.floor(this.#random() * all.length)] as T;
-  }
+  const callersOf = async (load: Load) => {
+    const { name } = load;
+    const client = await connect(load.options);
+    const app = { build: side.client, client, name, keys, own, deadlineMs, harm: condition.harm };
+    return [
+      new Caller({ side, caller: name, load: name }, await load.prepare(app), { ...load, keys, seed }),
+      standBy(await hengeBystander(client, bystander(name)), { caller: `the client of ${name}`, load: name }),
+    ];
+  };
+  const others = {
+    'another client': await hengeBystander(await connect(), bystander('direct')),
+    'a forwarded client': await hengeBystander(await connect({ forward: 'always' }), bystander('forwarded')),
+    'a Redis client': await redisBystander(stage.cluster.node('a').redisUrl, bystander('redis'), own),
+  };
+  const callers = [
+    ...(await Promise.all(loads.map(callersOf))).flat(),
+    ...Object.entries(others).map(([caller, calls]) => standBy(calls, { caller })),
+  ];
+  return { stage, callers };
+}
+
+/** Blocks each turn of this process's event loop until disposal, without using the processor. */
+function slowEventLoop(turnMs: number): Disposable {
+  const never = new Int32Array(new SharedArrayBuffer(4));
+  let next = setImmediate(function block() {
+    Atomics.wait(never, 0, 0, turnMs);
+    next = setImmediate(block);
+  });
+  return { [Symbol.dispose]: () => clearImmediate(next) };
 }
 
 /** Node 20 has no AsyncDisposableStack. */
 class Resources implements AsyncDisposable {
   readonly #all: (Disposable | AsyncDisposable)[] = [];
 
-  readonly own = <T extends Disposable | AsyncDisposable>(resource: T): T => {
+  readonly own: Own = (resource) => {
     this.#all.unshift(resource);
     return resource;
   };
