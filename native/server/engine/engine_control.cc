@@ -45,6 +45,7 @@ bool Engine::greet(int32_t number, uint8_t role, uint16_t node, std::string fram
   }
   session_.greet(number, role, node, std::move(rights));
   connection->endsAtTick = NEVER;
+  connection->controlResponses = 0;  // it is due until the greeting is sent
   if (connection->gate.isForwarder) counts_.forwarders++;
   respond(number, std::move(frame));
   runLater(*connection);
