@@ -112,7 +112,7 @@ export const EXCUSES = {
   },
   earlierWrite: {
     passes: "a failed call behind its client's earlier write of the key, which a fault has held up",
-    sentence: 'A write, or a read at `quorum`, can miss its deadline behind an earlier call.',
+    sentence: 'It can miss its deadline while it waits.',
   },
   pausedClient: {
     passes: 'a failed call of a process that was paused',
