@@ -122,10 +122,10 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
       this.#lookAt(waiter as WaitingRead, this.router.now);
     }
     const ready = (): void => {
-      const nowMs = this.router.now;
-      const clusterMs = waiter.state === 'encoding' ? 0 : this.router.steadyAt(nowMs) - waiter.steadySinceMs;
-      if (this.earliest === waiter.sequence) this.#progressAt = Math.max(this.#progressAt, nowMs - clusterMs);
-      waiter.sinceMs = nowMs;
+      waiter.sinceMs = this.router.now;
+      const isFirst = this.earliest === waiter.sequence;
+      if (isFirst && waiter.state === 'encoding') this.#progressAt = waiter.sinceMs;
+      else if (isFirst) this.#noteStamping(waiter);
       waiter.state = 'ready';
     };
     void prepared?.then(ready, (error) => fail(waiter, error)).then(() => this.changed());
@@ -393,7 +393,15 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
   }
 
   deadlineOf({ sinceMs, draft }: Timed): number {
+    const next = this.first === undefined ? this.#nextWaiter() : undefined;
+    if (next?.state === 'preparing') this.#noteStamping(next);
     return Math.max(sinceMs, this.#progressAt) + draft.deadlineMs;
+  }
+
+  /** Only the steady time of a stamp counts for the calls behind it. */
+  #noteStamping({ steadySinceMs }: Waiter): void {
+    const nowMs = this.router.now;
+    this.#progressAt = Math.max(this.#progressAt, nowMs - (this.router.steadyAt(nowMs) - steadySinceMs));
   }
 
   /** Gives the draft the time that is left. @throws HengeError if a response could not come within it */
