@@ -4,6 +4,8 @@ import { eventLoop } from '../base/timers.js';
 
 /** Short, so that the calls after a burst are not held. */
 const PERIOD_MS = 10;
+/** A longer period had a callback that computes. A call that is put off would wait for the next such callback. */
+const PERIOD_MS_MAX = 50;
 const BUSY_SHARE_MIN = 0.7;
 /** Holds make the loop less busy. */
 const STILL_BUSY_SHARE_MIN = 0.5;
@@ -18,10 +20,12 @@ export class LoopLoad {
   /** Hot path, once in a tick with calls. `mayGain`: a hold could save writes. A period without that is not busy. */
   tick(mayGain: boolean, nowMs: number): void {
     this.#mayGain ||= mayGain;
-    if (nowMs - this.sampledAt < PERIOD_MS) return;
+    const periodMs = nowMs - this.sampledAt;
+    if (periodMs < PERIOD_MS) return;
     const activeMs = eventLoop.activeMs();
-    const share = (activeMs - this.#activeMs) / (nowMs - this.sampledAt);
-    this.isBusy = this.#mayGain && share >= (this.isBusy ? STILL_BUSY_SHARE_MIN : BUSY_SHARE_MIN);
+    const share = (activeMs - this.#activeMs) / periodMs;
+    const mayHold = this.#mayGain && periodMs < PERIOD_MS_MAX;
+    this.isBusy = mayHold && share >= (this.isBusy ? STILL_BUSY_SHARE_MIN : BUSY_SHARE_MIN);
     this.#activeMs = activeMs;
     this.#mayGain = false;
     this.sampledAt = nowMs;

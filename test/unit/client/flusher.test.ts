@@ -4,6 +4,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Deadlines } from '../../../src/client/base/deadlines.js';
 import { eventLoop, takeTimeFrom } from '../../../src/client/base/timers.js';
 import { type Flushed, Flusher, HOLD_MS_MAX } from '../../../src/client/connection/flusher.js';
+import { LoopLoad } from '../../../src/client/connection/loop-load.js';
 
 const tick = (): Promise<void> => new Promise((resolve) => process.nextTick(resolve));
 
@@ -128,6 +129,17 @@ it('a busy event loop takes the responses that it has put off before it writes a
   await iteration();
   await iteration();
   expect([seen, waves()]).toEqual([[2], 3]);
+});
+
+it.for([
+  [10, true],
+  [100, false],
+] as const)('an event loop whose callbacks compute for %i ms counts as busy: %s', ([ms, isBusy]) => {
+  const activeMs = vi.spyOn(eventLoop, 'activeMs').mockReturnValue(0);
+  const load = new LoopLoad(0);
+  activeMs.mockReturnValue(ms);
+  load.tick(true, ms);
+  expect(load.isBusy).toBe(isBusy);
 });
 
 it('a busy event loop holds a wave only briefly, and none once it is idle again', async () => {
