@@ -1,0 +1,90 @@
+/** What the frequent calls cost the app: requests, writes to sockets, and promises. Lower a figure when it falls. */
+import { Socket } from 'node:net';
+import { promiseHooks } from 'node:v8';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+
+import { HengeSessionStore } from '../../src/adapters/session/index.js';
+import { Henge } from '../../src/index.js';
+import { TestCluster } from '../support/cluster.js';
+
+/** Upkeep, such as the renewal of a clock's reading, joins some calls. So the cheapest of so many counts. */
+const CALLS = 40;
+const LENGTH_BYTES = 4;
+
+type Costs = Record<'requests' | 'writes' | 'promises', number>;
+
+let cluster: TestCluster;
+let client: Henge;
+let store: HengeSessionStore;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start('a');
+  client = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 30_000 });
+  store = new HengeSessionStore(client);
+});
+
+afterAll(async () => {
+  await store.close();
+  await client.close();
+  await cluster[Symbol.asyncDispose]();
+});
+
+function framesIn(bytes: Buffer): number {
+  let count = 0;
+  for (let at = 0; at < bytes.length; at += LENGTH_BYTES + bytes.readUInt32LE(at)) count++;
+  return count;
+}
+
+/** `call` takes a callback, so that the test adds no promise of its own. */
+function costsOf(call: (done: (error?: unknown) => void) => void): Promise<Costs> {
+  const { write } = Socket.prototype;
+  return new Promise((resolve, reject) => {
+    const costs = { requests: 0, writes: 0, promises: 0 };
+    Socket.prototype.write = function (this: Socket, ...given: Parameters<Socket['write']>) {
+      if (cluster.seeds.includes(`127.0.0.1:${this.remotePort}`) && given[0].length > 0) {
+        costs.writes++;
+        costs.requests += framesIn(given[0] as Buffer);
+      }
+      return write.apply(this, given);
+    } as Socket['write'];
+    const stop = promiseHooks.onInit(() => costs.promises++);
+    call((error) => {
+      stop();
+      Reflect.deleteProperty(Socket.prototype, 'write');
+      if (error) reject(error);
+      else resolve(costs);
+    });
+  });
+}
+
+const load = (): string => 'loaded';
+const session = { cookie: { originalMaxAge: 60_000 }, user: 7 };
+
+it.for<[string, (n: number) => Promise<unknown>, Costs]>([
+  ['a get', () => client.get('key'), { requests: 1, writes: 1, promises: 1 }],
+  ['a set', (n) => client.set('key', n), { requests: 1, writes: 1, promises: 1 }],
+  ['a miss', (n) => client.getOrSet(`plain:${n}`, load), { requests: 2, writes: 2, promises: 17 }],
+  [
+    'a miss with two tags',
+    (n) => client.getOrSet(`tagged:${n}`, load, { tags: ['a', 'b'] }),
+    { requests: 5, writes: 2, promises: 26 },
+  ],
+  ['a free lock', () => client.withLock('job', load), { requests: 2, writes: 2, promises: 15 }],
+])('%s costs what is pinned here', async ([, call, pinned]) => {
+  const costs = await cheapestOf((n, done) => void call(n).then(() => done(), done));
+  // The call of `then` above makes one.
+  expect({ ...costs, promises: costs.promises - 1 }).toEqual(pinned);
+});
+
+it('a session write costs what is pinned here', async () => {
+  const costs = await cheapestOf((n, done) => store.set(`id${n}`, { ...session }, done));
+  expect(costs).toEqual({ requests: 1, writes: 1, promises: 11 });
+});
+
+async function cheapestOf(call: (n: number, done: (error?: unknown) => void) => void): Promise<Costs> {
+  const all: Costs[] = [];
+  for (let n = 0; n < CALLS; n++) all.push(await costsOf((done) => call(n, done)));
+  const least = (name: keyof Costs): number => Math.min(...all.map((costs) => costs[name]));
+  // The `await` above makes one promise.
+  return { requests: least('requests'), writes: least('writes'), promises: least('promises') - 1 };
+}
