@@ -4,7 +4,7 @@
  */
 import { beforeAll, describe, expect, test, vi } from 'vitest';
 import { commandFor } from '../../rig/command.js';
-import { rawDraft } from '../../src/client/calls/call.js';
+import { rawDraft } from '../../src/client/calls/request.js';
 import { fakeHenge } from '../../src/client/testing/index.js';
 import { type ConnectOptions, Henge } from '../../src/index.js';
 import { Encoding, Opcode } from '../../src/protocol/index.js';

@@ -4,8 +4,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HengeError } from '../../client/base/errors.js';
-import { Draft, ReadFlag, ResultKind } from '../../client/calls/call.js';
+import { ReadFlag, ResultKind } from '../../client/calls/call.js';
 import { putTtl, putVersion, TTL_AT } from '../../client/calls/extras.js';
+import { type Draft, RequestBuilder } from '../../client/calls/request.js';
 import type { RequestRouter } from '../../client/routing/request-router.js';
 import {
   Feature,
@@ -13,7 +14,6 @@ import {
   Limit,
   META_BYTES,
   Opcode,
-  Purpose,
   RequestFlag,
   type ResponseFrame,
   readVersion,
@@ -50,7 +50,7 @@ export const isClearAfter = (trace: Version, version: Version): boolean => trace
 export const blankTokenOf = (since: Version): Version => `ffffffff${since.slice(8, 24)}0000` as Version;
 
 export class Target {
-  readonly #draft = new Draft();
+  readonly #builder = new RequestBuilder();
 
   constructor(
     private readonly router: Pick<RequestRouter, 'issue' | 'topology' | 'linkNamed'>,
@@ -117,15 +117,8 @@ export class Target {
   }
 
   #begin(opcode: number, key: Key, flags: number): Draft {
-    const draft = this.#draft;
-    draft.opcode = opcode;
-    draft.key = key;
+    const draft = this.#builder.begin(opcode, key, ResultKind.OUTCOME, this.deadlineMs);
     draft.flags = flags | RequestFlag.WANT_META;
-    draft.resultKind = ResultKind.OUTCOME;
-    draft.deadlineMs = this.deadlineMs;
-    draft.extrasBytes = 0;
-    draft.encoding = opcode === Opcode.GET ? Purpose.OWN : 0;
-    draft.value = undefined;
     return draft;
   }
 

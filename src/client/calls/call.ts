@@ -1,5 +1,5 @@
 /**
- * One request: its content (Draft), and its state until its response comes (Call).
+ * The one record of a request, from its call to its result. request.ts builds its content.
  *
  * A call's frame stays in its frame buffer until the response has come. A request that did not run can then be sent
  * again byte for byte, even if the caller has changed the value meanwhile.
@@ -15,7 +15,6 @@ import {
   REQUEST_HEADER_BYTES,
   RequestFlag,
   type ResponseFrame,
-  readRequest,
   type Version,
 } from '../../protocol/index.js';
 import type { Key } from '../base/key.js';
@@ -59,7 +58,6 @@ export const ResultKind = {
 } as const;
 export type ResultKind = (typeof ResultKind)[keyof typeof ResultKind];
 
-const EXTRAS_BYTES_MAX = 64;
 const OPCODE_AT = 4;
 const FLAGS_AT = 5;
 const DEADLINE_AT = 6;
@@ -158,75 +156,6 @@ export interface CallTracker {
   failed(error: Error): void;
 }
 
-/** Content of a request. A draft is reused: it is filled and written to a frame within one synchronous call. */
-export class Draft {
-  opcode = 0;
-  flags = 0;
-  resultKind: ResultKind = ResultKind.DONE;
-  deadlineMs = 0;
-  key: Key = '';
-  extrasBytes = 0;
-  /** Of a GET: its `Purpose`. */
-  encoding = 0;
-  /** Bytes, a string (as UTF-8), a safe integer or a bigint (as i64); undefined: none. */
-  value: Uint8Array | string | number | bigint | undefined = undefined;
-  decoder: Decoder | undefined = undefined;
-  followUp: FollowUp | undefined = undefined;
-  /** False: a replica must not respond while the leader can. */
-  mayHedge = true;
-  /** The first marks of its call. */
-  marks = 0;
-  bulk: Bulk | undefined = undefined;
-  /** It needs no place in its key's queue: it is a step of a call that has one, or upkeep that a later write voids. */
-  isUnordered = false;
-  tracker: CallTracker | undefined = undefined;
-  /** From the pool: a small buffer of its own would have to leave the heap for the view. */
-  readonly extras = Buffer.allocUnsafe(EXTRAS_BYTES_MAX).fill(0);
-  readonly extrasView = new DataView(this.extras.buffer, this.extras.byteOffset, EXTRAS_BYTES_MAX);
-}
-
-/** A draft that shares no memory with the caller or with later requests. */
-export function copyOfDraft(draft: Draft): Draft {
-  const { key, value } = draft;
-  const copy = new Draft();
-  copy.opcode = draft.opcode;
-  copy.flags = draft.flags;
-  copy.resultKind = draft.resultKind;
-  copy.deadlineMs = draft.deadlineMs;
-  copy.extrasBytes = draft.extrasBytes;
-  copy.encoding = draft.encoding;
-  copy.decoder = draft.decoder;
-  copy.followUp = draft.followUp;
-  copy.mayHedge = draft.mayHedge;
-  copy.marks = draft.marks;
-  copy.bulk = draft.bulk;
-  copy.isUnordered = draft.isUnordered;
-  if (draft.extrasBytes > 0) copy.extras.set(draft.extras);
-  copy.key = typeof key === 'string' ? key : Buffer.from(key);
-  copy.value = typeof value === 'object' ? Buffer.from(value) : value;
-  return copy;
-}
-
-/** A copy of the call's request. */
-export function draftOf({ buffer, start, resultKind }: Call): Draft {
-  const { opcode, flags, encoding, deadlineMs, extras, key, value } = readRequest(buffer.bytes, start);
-  const draft = Object.assign(new Draft(), { opcode, flags, encoding, deadlineMs, resultKind });
-  draft.key = Buffer.from(key);
-  draft.value = Buffer.from(value);
-  draft.extrasBytes = extras.copy(draft.extras);
-  return draft;
-}
-
-/** A request whose response comes undecoded, as a ResponseFrame. */
-export function rawDraft(opcode: number, deadlineMs: number, value?: Buffer): Draft {
-  const draft = new Draft();
-  draft.opcode = opcode;
-  draft.resultKind = ResultKind.RAW;
-  draft.deadlineMs = deadlineMs;
-  draft.value = value;
-  return draft;
-}
-
 /** Memory for frames, which are written one after the other. */
 export class FrameBuffer {
   readonly bytes: Buffer;
@@ -293,6 +222,16 @@ export const Mark = {
   AWAITS_NO_MEMBERS: 256,
 } as const;
 
+/** The part of a request that is not in its frame. */
+interface CallKind {
+  readonly opcode: number;
+  readonly resultKind: ResultKind;
+  readonly decoder: Decoder | undefined;
+  readonly marks: number;
+  readonly followUp?: FollowUp | undefined;
+  readonly tracker?: CallTracker | undefined;
+}
+
 /** Hot path: V8 inlines the constructor only while it is small. So it has few fields, and stores each of them once. */
 export class Call {
   id = 0;
@@ -327,13 +266,7 @@ export class Call {
   declare private resolve: Resolve;
   declare private reject: Reject;
 
-  constructor(
-    request: Pick<Draft, 'resultKind' | 'opcode' | 'decoder' | 'marks'> & Partial<Pick<Draft, 'followUp' | 'tracker'>>,
-    deadlineAt: number,
-    buffer: FrameBuffer,
-    resolve: Resolve,
-    reject: Reject,
-  ) {
+  constructor(request: CallKind, deadlineAt: number, buffer: FrameBuffer, resolve: Resolve, reject: Reject) {
     this.deadlineAt = deadlineAt;
     this.buffer = buffer;
     this.resolve = resolve;

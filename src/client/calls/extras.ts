@@ -5,8 +5,9 @@ import { shown } from '../base/arguments.js';
 import { deprecate } from '../base/deprecation.js';
 import { wrongArgument } from '../base/errors.js';
 import { parseTtl } from '../base/times.js';
-import { type Draft, ResultKind } from './call.js';
+import { ResultKind } from './call.js';
 import { type CreateOptions, type IncrementOptions, parseProtect, parseVersion, type StoreOptions } from './options.js';
+import type { Draft } from './request.js';
 
 /** Offset of the time to live in the extras of SET, TOUCH and APPEND. */
 export const TTL_AT = 0;

@@ -6,7 +6,8 @@
 import { rejectLater } from '../base/clock.js';
 import type { HengeError } from '../base/errors.js';
 import { eventLoop, queueMicrotask } from '../base/timers.js';
-import type { Draft, Reject } from './call.js';
+import type { Reject } from './call.js';
+import type { Draft } from './request.js';
 import { type Destination, requestError } from './request-error.js';
 
 /** The errors of a slice fit into the garbage collector's young generation. */

@@ -13,7 +13,8 @@
 
 import { isWrite, Opcode, Purpose, REQUEST_HEADER_BYTES, RequestFlag } from '../../protocol/index.js';
 import type { Deadlines } from '../base/deadlines.js';
-import type { Call, Draft, FrameBuffer, Pacing, Reject, Resolve, Sharer } from './call.js';
+import type { Call, FrameBuffer, Pacing, Reject, Resolve, Sharer } from './call.js';
+import type { Draft } from './request.js';
 
 /** As many reads as getMany has in flight. After so many distinct ones the table begins anew. */
 const ENTRIES_MAX = 4_096;

@@ -4,7 +4,7 @@
  */
 
 import { Encoding, Opcode } from '../../protocol/index.js';
-import type { Draft } from '../calls/call.js';
+import type { Draft } from '../calls/request.js';
 import { type Encoded, innerOf } from '../codec/codec.js';
 import {
   COMPRESSED_AT_ONCE_BYTES_MAX,

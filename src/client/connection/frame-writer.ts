@@ -3,7 +3,8 @@
 import { FOLLOWS, FOLLOWS_BYTES, Limit, REQUEST_HEADER_BYTES } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { refuseKey } from '../base/key.js';
-import type { Call, Draft, FrameBuffer } from '../calls/call.js';
+import type { Call, FrameBuffer } from '../calls/call.js';
+import type { Draft } from '../calls/request.js';
 
 /** Up to this length, a loop over an ASCII string is faster than a call of Node's own writer. */
 const LOOP_CHARACTERS_MAX = 40;

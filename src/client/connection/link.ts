@@ -14,7 +14,8 @@
 import { Opcode, type ResponseFrame, Status } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
-import { type Call, rawDraft } from '../calls/call.js';
+import type { Call } from '../calls/call.js';
+import { rawDraft } from '../calls/request.js';
 import { crowdedDelayMs, reconnectDelayMs } from '../calls/retry.js';
 import { Addresses } from './addresses.js';
 import { Connection, type ConnectionEvents } from './connection.js';

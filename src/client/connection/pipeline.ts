@@ -24,8 +24,9 @@ import {
 import { type Deadlines, SILENT_MS_MIN, SWEEP_MS } from '../base/deadlines.js';
 import type { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { Call, type Draft, FrameBuffer, Mark, type Reject, type Resolve } from '../calls/call.js';
+import { Call, FrameBuffer, Mark, type Reject, type Resolve } from '../calls/call.js';
 import { Refusals } from '../calls/refusals.js';
+import type { Draft } from '../calls/request.js';
 import type { Destination } from '../calls/request-error.js';
 import {
   complete,

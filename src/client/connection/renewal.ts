@@ -6,7 +6,7 @@
 
 import { Opcode, RequestFlag } from '../../protocol/index.js';
 import { LOCK_MARK } from '../base/reserved.js';
-import type { Draft } from '../calls/call.js';
+import type { Draft } from '../calls/request.js';
 
 /** A renewal that no connection has had yet. */
 export interface UnsentRenewal {

@@ -6,7 +6,7 @@
 import { EXPLAINED_KEYS_MAX, type KeyFacts, Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { rawDraft } from '../calls/call.js';
+import { rawDraft } from '../calls/request.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import type { Topology } from '../routing/routes.js';
 

@@ -14,7 +14,7 @@ import { backgroundOf } from '../base/background.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
 import { parseTtl, type Ttl } from '../base/times.js';
-import { type Bulk, type Draft, Mark, ResultKind } from '../calls/call.js';
+import { type Bulk, Mark, ResultKind } from '../calls/call.js';
 import {
   hasVersion,
   integerOf,
@@ -39,6 +39,7 @@ import {
   type TouchCondition,
   type WriteOptions,
 } from '../calls/options.js';
+import type { Draft } from '../calls/request.js';
 import type { Entry } from '../calls/response.js';
 import type { Channels } from '../channels/channels.js';
 import { encodeValue, kindOf } from '../codec/codec.js';
@@ -187,7 +188,6 @@ export class Operations {
   /** Stores what was encoded last. */
   #set(key: Key, options: SetOptions | undefined, steps?: Steps): Promise<unknown> {
     const draft = this.#requests.write(Opcode.SET, key, options, SET_OPTIONS);
-    draft.resultKind = ResultKind.DONE;
     draft.extrasBytes = 8;
     if (options === undefined) putTtl(draft, TTL_AT, this.#settings.ttlMs);
     else putSetOptions(draft, options, this.#settings.ttlMs);

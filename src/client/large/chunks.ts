@@ -4,12 +4,13 @@
  * fills the connections nor delays small requests for long.
  */
 
-import { Encoding, META_BYTES, Opcode, Purpose, RequestFlag, type ResponseFrame } from '../../protocol/index.js';
+import { Encoding, META_BYTES, Opcode, RequestFlag, type ResponseFrame } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { performance } from '../base/timers.js';
-import { Bulk, Draft, Mark, ReadFlag, ResultKind } from '../calls/call.js';
+import { Bulk, Mark, ReadFlag, ResultKind } from '../calls/call.js';
 import { putTtl, TTL_AT } from '../calls/extras.js';
+import { Draft } from '../calls/request.js';
 import { copiesOf } from '../routing/quorum.js';
 import type { Topology } from '../routing/routes.js';
 import { chunkCountOf, decodeHead, type Head } from './head.js';
@@ -61,7 +62,7 @@ export class Chunks {
 
   /** The bytes must not change until the promise settles. */
   async put(job: Job, key: Key, bytes: Uint8Array, life: { ttlMs: number; isProtected: boolean }): Promise<void> {
-    const draft = expiring(draftOf(Opcode.SET, key, job, ResultKind.DONE), life.ttlMs);
+    const draft = expiring(draftFor(Opcode.SET, key, job, ResultKind.DONE), life.ttlMs);
     if (life.isProtected) draft.flags |= RequestFlag.PROTECT;
     draft.value = bytes;
     draft.bulk = this.#bulkOf('write', job);
@@ -86,13 +87,13 @@ export class Chunks {
 
   /** False if a chunk is missing. */
   touchAll(job: Job, head: Head, ttlMs: number): Promise<boolean> {
-    return forAll(job, head, (key) => this.send(expiring(draftOf(Opcode.TOUCH, key, job, ResultKind.FOUND), ttlMs)));
+    return forAll(job, head, (key) => this.send(expiring(draftFor(Opcode.TOUCH, key, job, ResultKind.FOUND), ttlMs)));
   }
 
   /** Ends the protection of the chunks, and gives them this time to live. False if a chunk is missing. */
   unprotectAll(job: Job, head: Head, ttlMs: number): Promise<boolean> {
     return forAll(job, head, async (key) => {
-      const touch = (ms: number) => this.send(expiring(draftOf(Opcode.TOUCH, key, job, ResultKind.FOUND), ms));
+      const touch = (ms: number) => this.send(expiring(draftFor(Opcode.TOUCH, key, job, ResultKind.FOUND), ms));
       return (await touch(0)) && (ttlMs === 0 || touch(ttlMs));
     });
   }
@@ -104,7 +105,7 @@ export class Chunks {
     const atOne = { ...job, level: 0 };
     const endAt = performance.now() + job.deadlineMs;
     await forAll(job, head, (key) =>
-      this.send(draftOf(Opcode.DELETE, key, atOne, ResultKind.FOUND)).then(
+      this.send(draftFor(Opcode.DELETE, key, atOne, ResultKind.FOUND)).then(
         () => true,
         () => performance.now() < endAt,
       ),
@@ -140,7 +141,7 @@ export class Chunks {
       const present = await this.present(job);
       if (present?.head?.id !== head.id) return true;
       if (await forAll(job, head, async (key) => (await this.#confirm(job, key)) !== undefined)) return false;
-      const draft = draftOf(Opcode.DELETE, job.key, { ...job, level: 0 }, ResultKind.FOUND);
+      const draft = draftFor(Opcode.DELETE, job.key, { ...job, level: 0 }, ResultKind.FOUND);
       draft.flags |= RequestFlag.IF_VERSION;
       draft.extrasBytes = present.version.copy(draft.extras);
       if (await this.send(draft)) await this.deleteAll(job, head);
@@ -171,8 +172,7 @@ export class Chunks {
     const copies = copiesOf(this.router.topology);
     if (copies === 'short') throw new HengeError('NOT_ENOUGH_REPLICAS', 'too few copies are there to confirm a miss');
     const level = copies === 'alone' ? ReadFlag.PRIMARY : ReadFlag.QUORUM;
-    const draft = draftOf(Opcode.GET, key, { ...job, level }, ResultKind.RAW);
-    draft.encoding = Purpose.OWN;
+    const draft = draftFor(Opcode.GET, key, { ...job, level }, ResultKind.RAW);
     draft.flags |= RequestFlag.NO_VALUE;
     draft.marks |= Mark.AWAITS_NO_COPIES;
     return this.send(draft);
@@ -185,8 +185,7 @@ export class Chunks {
   }
 
   async #read(job: Job, key: Key, flags: number, bulk?: Bulk): Promise<ResponseFrame | undefined> {
-    const draft = draftOf(Opcode.GET, key, job, ResultKind.RAW);
-    draft.encoding = Purpose.OWN;
+    const draft = draftFor(Opcode.GET, key, job, ResultKind.RAW);
     draft.flags |= flags;
     draft.bulk = bulk;
     const frame = await this.send<ResponseFrame | undefined>(draft);
@@ -196,9 +195,11 @@ export class Chunks {
   }
 }
 
-function draftOf(opcode: number, key: Key, { deadlineMs, level }: Job, resultKind: ResultKind): Draft {
-  // A replica's miss must not pass for a lost chunk.
-  return Object.assign(new Draft(), { opcode, key, deadlineMs, resultKind, flags: level, mayHedge: false });
+/** It may wait for its turn, so it has a draft of its own. It is not hedged: a replica's miss is no lost chunk. */
+function draftFor(opcode: number, key: Key, { deadlineMs, level }: Job, resultKind: ResultKind): Draft {
+  const draft = new Draft().begin(opcode, key, resultKind, deadlineMs);
+  draft.flags = level;
+  return draft;
 }
 
 function expiring(draft: Draft, ttlMs: number): Draft {

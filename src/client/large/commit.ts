@@ -9,8 +9,9 @@
 
 import { Encoding, isProvisional, RequestFlag, type Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
-import { copyOfDraft, type Draft, Mark, ResultKind } from '../calls/call.js';
+import { Mark, ResultKind } from '../calls/call.js';
 import { TTL_AT } from '../calls/extras.js';
+import { copyOfDraft, type Draft } from '../calls/request.js';
 import type { Chunks, Job, Present } from './chunks.js';
 import { encodeHead } from './head.js';
 import { peel } from './layout.js';

@@ -8,7 +8,7 @@
 import { Encoding, Limit, Opcode, RequestFlag } from '../../protocol/index.js';
 import type { Key } from '../base/key.js';
 import { LinkedMap } from '../base/linked-map.js';
-import type { Draft } from '../calls/call.js';
+import type { Draft } from '../calls/request.js';
 import type { Encoded } from '../codec/codec.js';
 import { Chunks, type Job, type Target } from './chunks.js';
 import { commit } from './commit.js';

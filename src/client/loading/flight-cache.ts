@@ -3,9 +3,10 @@
 import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { type Draft, ReadFlag, ResultKind } from '../calls/call.js';
+import { ReadFlag, ResultKind } from '../calls/call.js';
 import { putSetOptions, putVersion } from '../calls/extras.js';
 import { readFlags } from '../calls/options.js';
+import type { Draft } from '../calls/request.js';
 import type { Lease } from '../calls/response.js';
 import { encodeValue, isRedisCollection, withFreshness } from '../codec/codec.js';
 import { readEnvelope, type Tagging, withEnvelope } from '../codec/envelope.js';

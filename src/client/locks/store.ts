@@ -3,13 +3,14 @@
  * codecs.
  */
 
-import { Encoding, Opcode, Purpose, RequestFlag, type Status, type Version } from '../../protocol/index.js';
+import { Encoding, Opcode, RequestFlag, type Status, type Version } from '../../protocol/index.js';
 import { slotOf } from '../../ring/index.js';
 import { HengeError } from '../base/errors.js';
 import { LOCK_MARK } from '../base/reserved.js';
-import { Draft, ResultKind } from '../calls/call.js';
+import { ResultKind } from '../calls/call.js';
 import { putCreateOptions, putSetOptions, putTtl, putVersion, TTL_AT } from '../calls/extras.js';
 import { type AckLevel, ackFlags, type ReadLevel, readFlags, type StoreOptions } from '../calls/options.js';
+import { type Draft, RequestBuilder } from '../calls/request.js';
 import type { Entry } from '../calls/response.js';
 import type { RequestRouter } from '../routing/request-router.js';
 
@@ -33,16 +34,14 @@ export interface LockKeyWrite {
 }
 
 export class LockStore {
-  readonly #draft = new Draft();
+  readonly #builder = new RequestBuilder();
   /** When leaders were found to be too old, by name. A connection through a forwarder does not show their features. */
   readonly #oldNodes = new Map<string | undefined, number>();
 
   constructor(
     readonly router: RequestRouter,
     readonly deadlineMs: number,
-  ) {
-    this.#draft.mayHedge = false;
-  }
+  ) {}
 
   /** False if the key's leader is known to lack LOCK and UNLOCK. */
   hasLockOpcodes(key: string): boolean {
@@ -60,14 +59,14 @@ export class LockStore {
 
   /** Writes the lock's key if it is absent and its queue is empty. Resolves to its version, or else to the status. */
   lock(key: string, write: LockKeyWrite): Promise<Version | Status> {
-    this.#beginWrite(Opcode.LOCK, key, ResultKind.LOCKED, write);
-    return this.#issue();
+    return this.#issue(this.#beginWrite(Opcode.LOCK, key, ResultKind.LOCKED, write));
   }
 
   /** Deletes the lock's key if it has this version, and then resolves to the length of its queue. */
   unlock(key: string, ifVersion: Version, ack: AckLevel): Promise<number | undefined> {
-    putVersion(this.#begin(Opcode.UNLOCK, key, ackFlags(ack, 0), ResultKind.LENGTH), ifVersion);
-    return this.#issue();
+    const draft = this.#begin(Opcode.UNLOCK, key, ackFlags(ack, 0), ResultKind.LENGTH);
+    putVersion(draft, ifVersion);
+    return this.#issue(draft);
   }
 
   /** Writes the lock's key if it has this version; without one, if it is absent. Resolves to the new version. */
@@ -75,7 +74,7 @@ export class LockStore {
     const draft = this.#beginWrite(Opcode.SET, key, ResultKind.STORED, write);
     if (ifVersion === undefined) draft.flags |= RequestFlag.IF_ABSENT;
     else putVersion(draft, ifVersion);
-    return this.#issue();
+    return this.#issue(draft);
   }
 
   /** See Pipeline.beforeRenewal. */
@@ -85,35 +84,34 @@ export class LockStore {
   }
 
   async read(key: string, level: ReadLevel = 'primary'): Promise<Entry<string> | undefined> {
-    this.#begin(Opcode.GET, key, readFlags(level, 0) | RequestFlag.WANT_META, ResultKind.ENTRY);
-    return this.#issue();
+    return this.#issue(this.#begin(Opcode.GET, key, readFlags(level, 0) | RequestFlag.WANT_META, ResultKind.ENTRY));
   }
 
   /** Stores a protected item. Resolves to its version; to undefined if a condition did not hold. */
   async set(key: string, text: string, options: Pick<StoreOptions, 'ttl' | 'ifVersion'>): Promise<Version | undefined> {
     const draft = this.#begin(Opcode.SET, key, RequestFlag.WANT_META | RequestFlag.PROTECT, ResultKind.STORED, text);
     putSetOptions(draft, options, 0);
-    return this.#issue();
+    return this.#issue(draft);
   }
 
   /** `ttl` is for an item that this creates. */
   async append(key: string, text: string, ttl: number): Promise<unknown> {
     const draft = this.#begin(Opcode.APPEND, key, 0, ResultKind.LENGTH, text);
     putCreateOptions(draft, TTL_AT, { ttl, protect: true }, 0);
-    return this.#issue();
+    return this.#issue(draft);
   }
 
   async touch(key: string, ttlMs: number): Promise<boolean> {
     const draft = this.#begin(Opcode.TOUCH, key, 0, ResultKind.FOUND);
     draft.extrasBytes = 8;
     putTtl(draft, TTL_AT, ttlMs);
-    return this.#issue();
+    return this.#issue(draft);
   }
 
   async delete(key: string, ifVersion?: Version, ack?: AckLevel): Promise<boolean> {
     const draft = this.#begin(Opcode.DELETE, key, ackFlags(ack, 0), ResultKind.FOUND);
     if (ifVersion !== undefined) putVersion(draft, ifVersion);
-    return this.#issue();
+    return this.#issue(draft);
   }
 
   #beginWrite(opcode: number, key: string, resultKind: ResultKind, write: LockKeyWrite): Draft {
@@ -126,23 +124,19 @@ export class LockStore {
 
   /** A request with a text has a time to live as its extras. */
   #begin(opcode: number, key: string, flags: number, resultKind: ResultKind, value?: string): Draft {
-    const draft = this.#draft;
-    draft.opcode = opcode;
-    draft.key = key;
+    const draft = this.#builder.begin(opcode, key, resultKind, this.deadlineMs);
     draft.flags = flags;
-    draft.resultKind = resultKind;
+    if (value === undefined) return draft;
     draft.value = value;
-    draft.extrasBytes = value === undefined ? 0 : 8;
-    if (value !== undefined) draft.encoding = Encoding.UTF8;
-    else draft.encoding = opcode === Opcode.GET ? Purpose.OWN : 0;
-    draft.deadlineMs = this.deadlineMs;
+    draft.encoding = Encoding.UTF8;
+    draft.extrasBytes = 8;
     return draft;
   }
 
   /** Sends the draft. A client that is being closed still releases its locks. */
-  #issue<T>(): Promise<T> {
+  #issue<T>(draft: Draft): Promise<T> {
     try {
-      return this.router.issue(this.#draft) as Promise<T>;
+      return this.router.issue(draft) as Promise<T>;
     } catch (error) {
       return Promise.reject(error);
     }

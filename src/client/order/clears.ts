@@ -6,7 +6,7 @@
 import { Opcode } from '../../protocol/index.js';
 import { resolveLater } from '../base/clock.js';
 import type { Key } from '../base/key.js';
-import type { Draft } from '../calls/call.js';
+import type { Draft } from '../calls/request.js';
 import { missOf } from '../calls/response.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import type { BulkList } from './bulk-list.js';

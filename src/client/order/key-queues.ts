@@ -10,7 +10,8 @@
 import { Opcode } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { type Bulk, copyOfDraft, type Draft } from '../calls/call.js';
+import type { Bulk } from '../calls/call.js';
+import { copyOfDraft, type Draft } from '../calls/request.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import { BulkList, type Listed } from './bulk-list.js';
 import { Clear } from './clears.js';

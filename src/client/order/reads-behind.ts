@@ -11,7 +11,8 @@
 
 import { Opcode, Purpose, RequestFlag, type Version } from '../../protocol/index.js';
 import { resolveLater } from '../base/clock.js';
-import { type Call, copyOfDraft, Draft, Mark, ReadFlag, ResultKind } from '../calls/call.js';
+import { type Call, Mark, ReadFlag, ResultKind } from '../calls/call.js';
+import { copyOfDraft, Draft } from '../calls/request.js';
 import { asDegraded, type Lease, missOf, tokenOf } from '../calls/response.js';
 import { hasWrapper } from '../codec/codec.js';
 import type { RequestRouter } from '../routing/request-router.js';

@@ -3,7 +3,8 @@
  * its queue when another call on a key of its group comes, or when it does not end with its first response.
  */
 
-import type { Call, CallTracker, Draft } from '../calls/call.js';
+import type { Call, CallTracker } from '../calls/call.js';
+import type { Draft } from '../calls/request.js';
 import type { KeyQueue } from './key-queue.js';
 import { GROUPS, type KeyTable } from './key-table.js';
 import { type StartedWrite, signatureOf } from './started-write.js';

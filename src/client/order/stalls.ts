@@ -7,7 +7,7 @@
  */
 
 import type { Key } from '../base/key.js';
-import type { Draft } from '../calls/call.js';
+import type { Draft } from '../calls/request.js';
 import { DETOUR_RESERVE_MS } from '../routing/detours.js';
 import type { RequestRouter } from '../routing/request-router.js';
 

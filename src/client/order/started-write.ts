@@ -1,7 +1,8 @@
 /** A write that has left its key's queue for the request router, and has not ended. */
 
 import { Opcode, RequestFlag } from '../../protocol/index.js';
-import { type Call, type CallTracker, type Draft, Mark, ResultKind } from '../calls/call.js';
+import { type Call, type CallTracker, Mark, ResultKind } from '../calls/call.js';
+import type { Draft } from '../calls/request.js';
 import type { Steps } from './waiter.js';
 
 const { IF_ABSENT, IF_VERSION, KEEP_TTL } = RequestFlag;

@@ -10,7 +10,8 @@
 
 import { Status } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
-import { type Call, type Draft, Mark, ResultKind } from '../calls/call.js';
+import { type Call, Mark, ResultKind } from '../calls/call.js';
+import type { Draft } from '../calls/request.js';
 import { errorOf } from '../calls/response.js';
 import { Overtaking } from './fallback/overtaking.js';
 import { isBlind, isTake, needsCopies, StartedWrite, type WriteList } from './started-write.js';

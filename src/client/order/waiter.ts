@@ -2,7 +2,8 @@
 
 import { isWrite } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
-import type { Draft, Reject, Resolve } from '../calls/call.js';
+import type { Reject, Resolve } from '../calls/call.js';
+import type { Draft } from '../calls/request.js';
 import { requestError } from '../calls/request-error.js';
 
 /** What a call does besides sending its draft. */

@@ -10,7 +10,8 @@ import { AsyncResource } from 'node:async_hooks';
 import { Encoding, type MissCause, Opcode, Purpose, RequestFlag } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { type Decoder, Draft, type Found, type Reading, ResultKind } from '../calls/call.js';
+import { type Decoder, type Found, type Reading, ResultKind } from '../calls/call.js';
+import { RequestBuilder } from '../calls/request.js';
 import type { Entry, Lease } from '../calls/response.js';
 import type { Classes } from '../codec/classes.js';
 import {
@@ -86,6 +87,7 @@ const DECODED: ReadonlySet<ResultKind> = new Set([ResultKind.VALUE, ResultKind.E
 const SATURATED = 'ffff';
 
 export class ValueResolver implements Decoder {
+  readonly #builder = new RequestBuilder();
   constructor(
     private readonly router: RequestRouter,
     private readonly tags: Tags,
@@ -179,15 +181,10 @@ export class ValueResolver implements Decoder {
 
   /** The value as it is stored. */
   fetch({ key, flags, purpose = Purpose.OWN, deadlineAt }: Omit<Reading, 'resultKind'>): Promise<Found | Lease> {
-    const draft = new Draft();
-    draft.opcode = Opcode.GET;
-    draft.key = key;
+    // It is not hedged, since it must not be older than the response that led to it.
+    const draft = this.#builder.begin(Opcode.GET, key, ResultKind.FOUND_BYTES, msLeft(this.router, deadlineAt));
     draft.flags = flags;
     draft.encoding = purpose;
-    draft.resultKind = ResultKind.FOUND_BYTES;
-    // This read must not be older than the response that led to it.
-    draft.mayHedge = false;
-    draft.deadlineMs = msLeft(this.router, deadlineAt);
     return this.router.issue(draft) as Promise<Found | Lease>;
   }
 

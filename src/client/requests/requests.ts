@@ -7,7 +7,7 @@ import { Opcode, Purpose, RequestFlag } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
 import { backgroundOf, resultOf } from '../base/background.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
-import { type Decoder, Draft, ResultKind } from '../calls/call.js';
+import { type Decoder, ResultKind } from '../calls/call.js';
 import {
   ackFlags,
   type CallDefaults,
@@ -20,6 +20,7 @@ import {
   readFlags,
   type WriteOptions,
 } from '../calls/options.js';
+import { type Draft, RequestBuilder } from '../calls/request.js';
 import type { KeyQueues } from '../order/key-queues.js';
 import type { Steps } from '../order/waiter.js';
 
@@ -41,9 +42,6 @@ interface CountedOptions extends ReadOptions {
   readonly stale?: boolean | undefined;
 }
 
-/** V8 records each store of a new key or value into an old object, so a draft is replaced before it grows old. */
-const DRAFT_USES_MAX = 512;
-
 export class Requests {
   readonly #queues: KeyQueues;
   readonly #settings: CallDefaults;
@@ -54,8 +52,7 @@ export class Requests {
   readonly #prefix: string;
   /** The requests belong to a call that runs alone on its key. */
   readonly #areSteps: boolean;
-  #draft = new Draft();
-  #draftUses = 0;
+  readonly #builder = new RequestBuilder();
 
   constructor({ settings, queues, near, resolver }: RequestParts, flights: Outdated, prefix: string, areSteps = false) {
     this.#areSteps = areSteps;
@@ -67,28 +64,18 @@ export class Requests {
     this.#prefix = prefix;
   }
 
-  /** Begins a request. Hot path: fields of one object are set. */
-  #begin(opcode: number, key: Key, options: CallOptions | undefined, names?: object): Draft {
-    checkKey(key);
-    this.#draftUses = (this.#draftUses + 1) % DRAFT_USES_MAX;
-    if (this.#draftUses === 0) this.#draft = new Draft();
-    const draft = this.#draft;
-    draft.opcode = opcode;
-    draft.key = this.#prefix === '' ? key : joinKeys(this.#prefix, key);
-    draft.deadlineMs = deadlineOf(options, this.#settings.deadlineMs, names);
-    draft.marks = 0;
-    draft.encoding = 0;
-    draft.extrasBytes = 0;
-    draft.value = undefined;
-    draft.followUp = draft.tracker = undefined;
+  #begin(opcode: number, key: Key, resultKind: ResultKind, deadlineMs: number): Draft {
+    const fullKey = this.#prefix === '' ? key : joinKeys(this.#prefix, key);
+    const draft = this.#builder.begin(opcode, fullKey, resultKind, deadlineMs);
     draft.isUnordered = this.#areSteps;
     draft.bulk = this.#queues.bulk;
     return draft;
   }
 
   read(key: Key, flags: number, resultKind: ResultKind, options: CountedOptions | undefined): Draft {
-    const draft = this.#begin(Opcode.GET, key, options, resultKind === ResultKind.ENTRY ? ENTRY_OPTIONS : GET_OPTIONS);
-    draft.resultKind = resultKind;
+    checkKey(key);
+    const names = resultKind === ResultKind.ENTRY ? ENTRY_OPTIONS : GET_OPTIONS;
+    const draft = this.#begin(Opcode.GET, key, resultKind, deadlineOf(options, this.#settings.deadlineMs, names));
     // The reads among the steps decide on a write, so they need the leader.
     draft.mayHedge = !this.#areSteps;
     draft.encoding = purposeOf(flags, resultKind, options);
@@ -98,10 +85,10 @@ export class Requests {
   }
 
   write(opcode: number, key: Key, options: WriteOptions | undefined, names?: object): Draft {
-    const draft = this.#begin(opcode, key, options, names);
+    checkKey(key);
+    const draft = this.#begin(opcode, key, ResultKind.DONE, deadlineOf(options, this.#settings.deadlineMs, names));
     draft.flags = ackFlags(options?.ack, this.#settings.ackFlags);
     if (options?.local !== undefined) draft.flags |= localFlag(opcode, options.local);
-    draft.decoder = undefined;
     this.#flights.forget(draft.key);
     return draft;
   }

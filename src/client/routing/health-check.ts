@@ -5,7 +5,7 @@
 
 import { Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { closedError } from '../base/errors.js';
-import { rawDraft } from '../calls/call.js';
+import { rawDraft } from '../calls/request.js';
 import type { RequestRouter } from './request-router.js';
 
 /** The result of `health()`. */

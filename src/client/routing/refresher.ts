@@ -3,7 +3,7 @@
 import { backoffMs, Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { clearInterval, setInterval, setTimeout } from '../base/timers.js';
-import { rawDraft } from '../calls/call.js';
+import { rawDraft } from '../calls/request.js';
 import type { NodeLink } from '../connection/link.js';
 import { parseTopology, type Topology } from './routes.js';
 

@@ -14,19 +14,10 @@ import { Deadlines } from '../base/deadlines.js';
 import { closedError, HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { clearInterval, eventLoop, setInterval, setTimeout } from '../base/timers.js';
-import {
-  Call,
-  type Draft,
-  FrameBuffer,
-  Mark,
-  pacingOf,
-  ReadFlag,
-  type Reject,
-  type Resolve,
-  ResultKind,
-} from '../calls/call.js';
+import { Call, FrameBuffer, Mark, pacingOf, ReadFlag, type Reject, type Resolve, ResultKind } from '../calls/call.js';
 import { HeldCalls } from '../calls/held.js';
 import { Pauses } from '../calls/pauses.js';
+import type { Draft } from '../calls/request.js';
 import { requestError } from '../calls/request-error.js';
 import { deadlineError, errorOf, lostError, shedError, unsentError } from '../calls/response.js';
 import { Budget, isBehind, type RetryReasonKind, retryAfter, retryReasonOf, whyNotReady } from '../calls/retry.js';

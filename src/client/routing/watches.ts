@@ -16,7 +16,7 @@ import { byteList, Feature, Limit, Opcode, type ResponseFrame } from '../../prot
 import { closedError, HengeError } from '../base/errors.js';
 import { appNow, type Moment, momentAt } from '../base/moment.js';
 import { clearInterval, performance, setInterval } from '../base/timers.js';
-import { rawDraft } from '../calls/call.js';
+import { rawDraft } from '../calls/request.js';
 import type { NodeLink } from '../connection/link.js';
 
 export interface Watcher {

@@ -6,7 +6,7 @@ import { abortError } from '../base/abort.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { isHidden } from '../base/reserved.js';
-import { type Draft, rawDraft } from '../calls/call.js';
+import { type Draft, rawDraft } from '../calls/request.js';
 import type { RequestRouter } from '../routing/request-router.js';
 
 const CURSOR_AT = 0;

@@ -1,12 +1,13 @@
 /** The requests for clocks and markers, and the levels that the cluster allows for them. Keys are whole. */
 
-import { Encoding, Opcode, Purpose, RequestFlag, type Version } from '../../protocol/index.js';
+import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { setTimeout } from '../base/timers.js';
-import { copyOfDraft, Draft, type Found, ReadFlag, ResultKind } from '../calls/call.js';
+import { type Found, ReadFlag, ResultKind } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
 import { ackFlags, localFlag, type StoreOptions, type WriteOptions } from '../calls/options.js';
+import { copyOfDraft, type Draft, RequestBuilder } from '../calls/request.js';
 import type { Entry, Kept, Lease } from '../calls/response.js';
 import type { Near } from '../near/near.js';
 import { type Copies, copiesOf } from '../routing/quorum.js';
@@ -16,16 +17,14 @@ import type { RequestRouter } from '../routing/request-router.js';
 const WAIT_MS = 1;
 
 export class MarkerStore {
-  readonly #draft = new Draft();
+  readonly #builder = new RequestBuilder();
   /** In the order of their calls. Each leaves by its deadline. */
   #waiting: { readonly key: Key; readonly deadlineAt: number; send(): void }[] = [];
 
   constructor(
     readonly router: RequestRouter,
     readonly near: Near | undefined,
-  ) {
-    this.#draft.mayHedge = false;
-  }
+  ) {}
 
   get copies(): Copies {
     return copiesOf(this.router.topology);
@@ -71,14 +70,8 @@ export class MarkerStore {
   }
 
   #begin(opcode: number, key: string, flags: number, resultKind: ResultKind): Draft {
-    const draft = this.#draft;
-    draft.opcode = opcode;
-    draft.key = key;
+    const draft = this.#builder.begin(opcode, key, resultKind, 0);
     draft.flags = flags;
-    draft.resultKind = resultKind;
-    draft.extrasBytes = 0;
-    draft.encoding = opcode === Opcode.GET ? Purpose.OWN : 0;
-    draft.value = undefined;
     return draft;
   }
 

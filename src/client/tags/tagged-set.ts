@@ -2,7 +2,7 @@
 
 import { Encoding } from '../../protocol/index.js';
 import { parseTtl } from '../base/times.js';
-import { copyOfDraft, type Draft } from '../calls/call.js';
+import { copyOfDraft, type Draft } from '../calls/request.js';
 import { putMoment, withEnvelope } from '../codec/envelope.js';
 import type { Steps } from '../order/waiter.js';
 import type { Requests } from '../requests/requests.js';

@@ -5,7 +5,8 @@
 
 import { isWrite, Opcode, readRequest } from '../../protocol/index.js';
 import { closedError, HengeError, type HengeErrorCode } from '../base/errors.js';
-import { Call, type Draft, FrameBuffer } from '../calls/call.js';
+import { Call, FrameBuffer } from '../calls/call.js';
+import type { Draft } from '../calls/request.js';
 import { requestError } from '../calls/request-error.js';
 import { respondWith } from '../calls/response.js';
 import { roomFor, writeFrame } from '../connection/frame-writer.js';

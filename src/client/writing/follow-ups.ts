@@ -15,8 +15,9 @@
 import { Encoding, IF_UNWRAPPED_AT, Opcode, RequestFlag, readVersion } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { type Call, Draft, type Found, ReadFlag, ResultKind } from '../calls/call.js';
+import { type Call, type Found, ReadFlag, ResultKind } from '../calls/call.js';
 import { putVersion } from '../calls/extras.js';
+import { Draft } from '../calls/request.js';
 import { hasWrapper, innerOf } from '../codec/codec.js';
 import { headIn, type Job } from '../large/chunks.js';
 import { jobOf, type LargeValues } from '../large/large-values.js';
@@ -126,7 +127,7 @@ export class FollowUps {
   /** Other regions hear of the write that follows, and not of this. */
   async #remove(write: Write, item: Found): Promise<void> {
     const job = jobOf(write.draft);
-    const draft = Object.assign(new Draft(), { opcode: Opcode.DELETE, key: write.key, resultKind: ResultKind.FOUND });
+    const draft = new Draft().begin(Opcode.DELETE, write.key, ResultKind.FOUND, 0);
     draft.flags = job.level | RequestFlag.LOCAL;
     putVersion(draft, item.version);
     const isRemoved = await this.#send(draft, write).catch((error) => Promise.reject(reported(error, false)));

@@ -14,7 +14,8 @@ import {
   Status,
 } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
-import { type Call, type Draft, draftOf, type FollowUp, Mark } from '../calls/call.js';
+import { type Call, type FollowUp, Mark } from '../calls/call.js';
+import { type Draft, draftOf } from '../calls/request.js';
 import { requestError } from '../calls/request-error.js';
 import { errorOf } from '../calls/response.js';
 import { hasWrapper } from '../codec/codec.js';

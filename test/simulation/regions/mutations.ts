@@ -1,5 +1,5 @@
 /** Planted bugs of regions (world/mutations.ts lists them), around the relay and its parts. */
-import type { Draft } from '../../../src/client/calls/call.js';
+import type { Draft } from '../../../src/client/calls/request.js';
 import { RequestRouter } from '../../../src/client/routing/request-router.js';
 import type { RegionLink } from '../../../src/cluster/index.js';
 import { Opcode, RequestFlag } from '../../../src/protocol/index.js';

@@ -1,7 +1,7 @@
 /** A process or thread with real clients of any region. When it is killed, its connections close. */
 import type { Socket } from 'node:net';
 import type { Random } from '../../../rig/random.js';
-import type { Draft } from '../../../src/client/calls/call.js';
+import type { Draft } from '../../../src/client/calls/request.js';
 import { type ConnectOptions, Henge } from '../../../src/client/index.js';
 import { type LockEnvironment, realEnvironment } from '../../../src/client/locks/environment.js';
 import type { ClientSettings } from '../../../src/client/options.js';

@@ -1,7 +1,8 @@
 /** The real client on the virtual network. Only its sockets, its clock and its timers are replaced. */
 
 import type { Random } from '../../../rig/random.js';
-import { copyOfDraft, type Draft, ResultKind } from '../../../src/client/calls/call.js';
+import { ResultKind } from '../../../src/client/calls/call.js';
+import { copyOfDraft, type Draft } from '../../../src/client/calls/request.js';
 import { type ConnectOptions, Henge, HengeError } from '../../../src/client/index.js';
 import { type LockEnvironment, realEnvironment } from '../../../src/client/locks/environment.js';
 import { LOCK_MARK } from '../../../src/client/locks/store.js';

@@ -1,6 +1,7 @@
 /** Planted bugs of locks (mutations.ts lists them), at the place where the client issues its requests. */
-import type { Draft } from '../../../src/client/calls/call.js';
+
 import { putTtl, TTL_AT } from '../../../src/client/calls/extras.js';
+import type { Draft } from '../../../src/client/calls/request.js';
 import { Opcode, RequestFlag } from '../../../src/protocol/index.js';
 import type { Mutations } from './mutations.js';
 

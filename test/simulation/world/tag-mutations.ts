@@ -1,5 +1,6 @@
 /** Planted bugs of tags (mutations.ts lists them), at the place where the client issues its requests. */
-import { type Draft, ReadFlag, ResultKind } from '../../../src/client/calls/call.js';
+import { ReadFlag, ResultKind } from '../../../src/client/calls/call.js';
+import type { Draft } from '../../../src/client/calls/request.js';
 import { NEVER } from '../../../src/client/tags/options.js';
 import { Opcode, RequestFlag, VERSION_BYTES } from '../../../src/protocol/index.js';
 import type { Mutations } from './mutations.js';

@@ -2,9 +2,10 @@
 import { expect, it, vi } from 'vitest';
 import { SteadyClock } from '../../../src/client/base/clock.js';
 import { HengeError } from '../../../src/client/base/errors.js';
-import { Call, FrameBuffer, rawDraft } from '../../../src/client/calls/call.js';
+import { Call, FrameBuffer } from '../../../src/client/calls/call.js';
 import { HeldCalls } from '../../../src/client/calls/held.js';
 import { Pauses } from '../../../src/client/calls/pauses.js';
+import { rawDraft } from '../../../src/client/calls/request.js';
 import { Opcode, Status } from '../../../src/protocol/index.js';
 
 it('makes one error for an overdue call, however long its queue goes on waiting', () => {

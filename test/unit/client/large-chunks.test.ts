@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { type Draft, ReadFlag } from '../../../src/client/calls/call.js';
+import { ReadFlag } from '../../../src/client/calls/call.js';
+import type { Draft } from '../../../src/client/calls/request.js';
 import { Chunks } from '../../../src/client/large/chunks.js';
 import { encodeHead, type Head } from '../../../src/client/large/head.js';
 import { Encoding, META_BYTES, Opcode } from '../../../src/protocol/index.js';

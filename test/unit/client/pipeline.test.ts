@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { Deadlines } from '../../../src/client/base/deadlines.js';
-import { Draft, rawDraft } from '../../../src/client/calls/call.js';
+import { Draft, rawDraft } from '../../../src/client/calls/request.js';
 import { SizesByPrefix } from '../../../src/client/calls/value-sizes.js';
 import { Pipeline } from '../../../src/client/connection/pipeline.js';
 import { Opcode, responseFrame, Status } from '../../../src/protocol/index.js';

@@ -1,6 +1,7 @@
 /** Equal reads that are not sent yet share one request, and their callers notice nothing of it. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Draft, FrameBuffer } from '../../../src/client/calls/call.js';
+import { FrameBuffer } from '../../../src/client/calls/call.js';
+import { Draft } from '../../../src/client/calls/request.js';
 import { keyHashOf } from '../../../src/client/calls/shared-reads.js';
 import { writeFrame } from '../../../src/client/connection/frame-writer.js';
 import { type ConnectOptions, Henge } from '../../../src/client/index.js';

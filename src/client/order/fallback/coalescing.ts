@@ -12,8 +12,9 @@
 import { Opcode, RequestFlag, type Version } from '../../../protocol/index.js';
 import { HengeError, type HengeErrorCode } from '../../base/errors.js';
 import type { Fifo } from '../../base/fifo.js';
-import { copyOfDraft, type Draft, ResultKind } from '../../calls/call.js';
+import { ResultKind } from '../../calls/call.js';
 import { CREATED_TTL_AT, DELTA_AT, INITIAL_AT } from '../../calls/extras.js';
+import { copyOfDraft, type Draft } from '../../calls/request.js';
 import { type Count, safeNumber } from '../../calls/response.js';
 import { hasWrapper } from '../../codec/codec.js';
 import { fail, type Waiter } from '../waiter.js';

@@ -4,8 +4,9 @@
  */
 
 import { Encoding, Opcode, RequestFlag } from '../../../protocol/index.js';
-import { copyOfDraft, type Draft, ResultKind } from '../../calls/call.js';
+import { ResultKind } from '../../calls/call.js';
 import { CREATED_TTL_AT, DELTA_AT, INITIAL_AT, TTL_AT } from '../../calls/extras.js';
+import { copyOfDraft, type Draft } from '../../calls/request.js';
 import { hasWrapper } from '../../codec/codec.js';
 import { isBlind } from '../started-write.js';
 

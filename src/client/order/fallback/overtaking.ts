@@ -7,7 +7,8 @@
  */
 
 import { Opcode, REQUEST_HEADER_BYTES, RequestFlag } from '../../../protocol/index.js';
-import type { Call, Draft } from '../../calls/call.js';
+import type { Call } from '../../calls/call.js';
+import type { Draft } from '../../calls/request.js';
 import { isBlind, type StartedWrite, signatureOf } from '../started-write.js';
 
 const { LEVEL_MASK, LOCAL } = RequestFlag;
