@@ -295,10 +295,14 @@ export class Call {
     this.resolve(result);
   }
 
-  /** The caller gets its result no earlier than `released` resolves. */
-  resolveAfter(released: Promise<void>): void {
+  /** The caller gets the result of `step`, which takes that of the request. */
+  chain(step: (result: Promise<unknown>) => Promise<unknown>): void {
     const { resolve } = this;
-    this.resolve = (value) => resolve(Promise.all([value, released]).then(([result]) => result));
+    const result = new Promise((succeed: Resolve, fail: Reject) => {
+      this.resolve = succeed;
+      this.reject = fail;
+    });
+    resolve(step(result));
   }
 
   /** Ends the call without a result. Another request serves its caller. */

@@ -1,26 +1,166 @@
 /**
- * The pauses before retries. Each timer costs a write to a socket, and a thousand retries would take the processor from
- * the hand-over that they wait for. So in a crowd, pauses that end at about the same time share their timer.
+ * Requests that wait to be sent again. Those that one node has refused for one cause share a pause:
+ *
+ *   refused ──▶ pause ──timer──▶ one request asks ──refused──▶ back of the pause
+ *                                      └ served, or refused for another cause ──▶ all go
+ *
+ * So a node that refuses thousands of requests gets one at a time. All go as well when a new epoch begins. A node may
+ * refuse only some of its slots, so each request also asks for itself once, shortly before its deadline.
+ *
+ * A pause has at most one write of a key. The others wait in the key's queue (order/holds.ts).
  */
 
-import { setTimeout } from '../base/timers.js';
+import type { Deadlines } from '../base/deadlines.js';
+import { HengeError } from '../base/errors.js';
+import { clearTimeout, setTimeout } from '../base/timers.js';
+import { type Call, Mark } from './call.js';
+import { LAST_TRY_MS, RETRY_MS_LEFT_MIN } from './retry.js';
 
-const CROWD = 32;
-/** Less than the margin that a retry keeps to its deadline. */
-const SHARED_MS = 5;
+/** Most requests that wait, as many as one node may have in flight. Further ones fail with QUEUE_FULL. */
+const PAUSED_MAX = 65_536;
 
-export class Pauses {
-  /** By the time of their end. */
-  readonly #shared = new Map<number, Promise<unknown>>();
-
-  /** `waiting`: the number of calls that pause. */
-  wait(ms: number, { nowMs, waiting }: { readonly nowMs: number; readonly waiting: number }): Promise<unknown> {
-    if (waiting < CROWD) return after(ms);
-    const endMs = Math.ceil((nowMs + ms) / SHARED_MS) * SHARED_MS;
-    const pause = this.#shared.get(endMs) ?? after(endMs - nowMs).then(() => this.#shared.delete(endMs));
-    this.#shared.set(endMs, pause);
-    return pause;
-  }
+export interface Refusal {
+  /** Equal for requests that can ask for each other: it names the node and the kind of refusal. */
+  readonly cause: string;
+  readonly status: number;
+  /** The time until the next request asks. 0: nobody asks, and all go at once. Infinity: all wait for an epoch. */
+  readonly delayMs: number;
+  /** Fetches a newer topology that the refusal has named. The delay begins afterwards. */
+  readonly learn?: (() => Promise<void>) | undefined;
 }
 
-const after = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+export interface PauseEvents {
+  send(call: Call): void;
+  /** The error of a call whose time is up. */
+  errorFor(call: Call, status: number): HengeError;
+}
+
+interface Wait {
+  readonly delayMs: number;
+  readonly lastTryAt: number;
+}
+
+interface Pause {
+  readonly id: string;
+  readonly status: number;
+  /** In the order in which they will ask. */
+  readonly calls: Map<Call, Wait>;
+  timer: NodeJS.Timeout | undefined;
+}
+
+export class Pauses {
+  count = 0;
+  readonly #byId = new Map<string, Pause>();
+  /** The requests that ask for others. */
+  readonly #askers = new WeakMap<Call, Pause>();
+
+  constructor(
+    private readonly deadlines: Pick<Deadlines, 'now' | 'msLeft' | 'isOverdue' | 'start'>,
+    private readonly events: PauseEvents,
+  ) {}
+
+  add(call: Call, { cause, status, delayMs, learn }: Refusal): void {
+    if (this.count >= PAUSED_MAX) {
+      call.fail(new HengeError('QUEUE_FULL', `over ${PAUSED_MAX} requests are waiting to be sent again`));
+      return;
+    }
+    const id = `${cause} ${status} ${delayMs > 0} ${call.isWrite} ${call.level} ${call.is(Mark.AWAITS_COPIES)}`;
+    const known = this.#byId.get(id);
+    const pause = known ?? { id, status, calls: new Map(), timer: undefined };
+    this.#byId.set(id, pause);
+    pause.calls.set(call, { delayMs, lastTryAt: this.#lastTryAtOf(call) });
+    this.count++;
+    this.deadlines.start();
+    const asked = this.#askers.get(call);
+    this.#askers.delete(call);
+    if (known === undefined) void (learn?.() ?? Promise.resolve()).then(() => this.#wait(pause));
+    // The connection must first finish with its responses.
+    if (asked !== undefined && asked !== pause) void Promise.resolve().then(() => this.#end(asked));
+  }
+
+  /** A new epoch has begun. */
+  endAll(): void {
+    for (const pause of [...this.#byId.values()]) this.#end(pause);
+  }
+
+  sweep(): void {
+    const nowMs = this.deadlines.now();
+    const due: [Pause, Call][] = [];
+    for (const pause of this.#byId.values()) {
+      for (const [call, { lastTryAt }] of pause.calls) {
+        if (!call.isSettled && this.deadlines.isOverdue(call.deadlineAt))
+          call.fail(this.events.errorFor(call, pause.status));
+        if (call.isSettled || lastTryAt <= nowMs) due.push([pause, call]);
+      }
+    }
+    for (const [pause, call] of due) this.#send(pause, call);
+  }
+
+  failAll(error: HengeError): void {
+    for (const pause of this.#byId.values()) for (const call of pause.calls.keys()) call.fail(error);
+    this.endAll();
+  }
+
+  #lastTryAtOf({ deadlineAt, attempts }: Call): number {
+    const msLeft = deadlineAt - this.deadlines.now();
+    const hasTried = attempts > 1 && msLeft <= LAST_TRY_MS;
+    return hasTried || msLeft <= 2 * RETRY_MS_LEFT_MIN ? Infinity : deadlineAt - Math.min(LAST_TRY_MS, msLeft / 2);
+  }
+
+  /** A write that is in flight at its deadline is reported as one that may have run, so it needs a margin. */
+  #hasTimeToRetry(call: Call): boolean {
+    return this.deadlines.msLeft(call.deadlineAt) > (call.isWrite ? RETRY_MS_LEFT_MIN : 0);
+  }
+
+  #wait(pause: Pause): void {
+    const [next] = pause.calls.values();
+    if (next === undefined || next.delayMs === 0) this.#end(pause);
+    else if (next.delayMs < Infinity) pause.timer = setTimeout(() => this.#ask(pause), next.delayMs);
+  }
+
+  /** The next one asks without waiting for this response, which a silent replica may hold up until its deadline. */
+  #ask(pause: Pause): void {
+    for (const call of pause.calls.keys()) {
+      if (pause.calls.size > 1 && !call.isSettled) this.#follow(pause, call);
+      if (this.#send(pause, call)) break;
+    }
+    if (this.#byId.get(pause.id) === pause) this.#wait(pause);
+  }
+
+  /** Ends the pause when a node has run the call. */
+  #follow(pause: Pause, call: Call): void {
+    this.#askers.set(call, pause);
+    call.chain((result) => {
+      result.then(
+        () => this.#end(pause),
+        (error: HengeError) => error.retryable || this.#end(pause),
+      );
+      return result;
+    });
+  }
+
+  #end(pause: Pause): void {
+    this.#close(pause);
+    for (const call of pause.calls.keys()) this.#send(pause, call);
+  }
+
+  /** Later refusals begin another pause. */
+  #close(pause: Pause): void {
+    clearTimeout(pause.timer);
+    if (this.#byId.get(pause.id) === pause) this.#byId.delete(pause.id);
+  }
+
+  /** Takes the call out of its pause. False: it has ended instead. */
+  #send(pause: Pause, call: Call): boolean {
+    const wait = pause.calls.get(call);
+    if (wait === undefined) return false;
+    pause.calls.delete(call);
+    this.count--;
+    if (pause.calls.size === 0) this.#close(pause);
+    if (!call.isSettled && wait.delayMs > 0 && !this.#hasTimeToRetry(call))
+      call.fail(this.events.errorFor(call, pause.status));
+    if (call.isSettled) return false;
+    this.events.send(call);
+    return true;
+  }
+}

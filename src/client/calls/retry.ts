@@ -78,8 +78,6 @@ export interface RetryReason {
   /** How often the request has been sent again already. */
   readonly attempts: number;
   readonly msLeft: number;
-  /** Other requests that wait to be sent again. */
-  readonly waiting?: number;
 }
 
 const RETRY_DELAY_MS = 5;
@@ -99,7 +97,9 @@ const SEALED_ATTEMPTS_MAX = 6;
  * With less time left, the deadline would probably pass during the retry. A write that certainly did not run would then
  * be reported as one that may have run.
  */
-const RETRY_MS_LEFT_MIN = 10;
+export const RETRY_MS_LEFT_MIN = 10;
+/** Time that a waiting request keeps for its last try, and a read for a degraded read after that. */
+export const LAST_TRY_MS = 200;
 
 /** The pause in milliseconds before a request is sent again; undefined if it fails instead. */
 export function retryAfter(reason: RetryReason, budget: Budget, random: () => number): number | undefined {
@@ -108,23 +108,7 @@ export function retryAfter(reason: RetryReason, budget: Budget, random: () => nu
   const delayMs = delayAfter(kind, attempts, random);
   const needsMargin = isPassing(kind) || (attempts > 0 && !isFree(kind, attempts));
   if (delayMs + (needsMargin ? RETRY_MS_LEFT_MIN : 0) >= msLeft) return undefined;
-  if (isPassing(kind)) return stretched(delayMs, reason);
-  return isFree(kind, attempts) || budget.spend() ? delayMs : undefined;
-}
-
-/** The usual pauses let so many waiting requests make about 20,000 retries a second. */
-const CROWD = 500;
-const USUAL_ATTEMPTS = 4;
-const STRETCH_GROWTH = 1.5;
-const STRETCH_MAX = 20;
-
-/**
- * In a long outage the retries of thousands of requests would take all of the app's processor time. So their pauses
- * grow with the time waited, up to half of the time left.
- */
-function stretched(delayMs: number, { waiting = 0, attempts, msLeft }: RetryReason): number {
-  const factor = Math.min(waiting / CROWD, STRETCH_GROWTH ** (attempts - USUAL_ATTEMPTS), STRETCH_MAX);
-  return Math.max(delayMs, Math.floor(Math.min(delayMs * factor, msLeft / 2)));
+  return isPassing(kind) || isFree(kind, attempts) || budget.spend() ? delayMs : undefined;
 }
 
 function isFree(kind: RetryReasonKind, attempts: number): boolean {

@@ -8,7 +8,7 @@
 
 import type { Key } from '../base/key.js';
 import type { Draft } from '../calls/request.js';
-import { DETOUR_RESERVE_MS } from '../routing/detours.js';
+import { LAST_TRY_MS } from '../calls/retry.js';
 import type { RequestRouter } from '../routing/request-router.js';
 
 /** On the steady clock this is at least seven iterations of the event loop, more than any write needs. */
@@ -33,5 +33,5 @@ export function isStalled(router: RequestRouter, { key, deadlineMs }: Draft, wai
   if (wait.mayAwaitLostNode && router.hasLostNode) return true;
   // An overload may pass, and refusals usually end with a hand-over. So the read waits while it has time.
   if (2 * wait.msLeft > deadlineMs) return false;
-  return router.hasOverloadedNode || (wait.msLeft <= DETOUR_RESERVE_MS && router.hasRefusingNode);
+  return router.hasOverloadedNode || (wait.msLeft <= LAST_TRY_MS && router.hasRefusingNode);
 }

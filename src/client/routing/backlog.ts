@@ -52,7 +52,8 @@ export class Backlog {
     const released = new Promise<void>((resolve) => {
       this.#release = resolve;
     });
-    for (const call of calls) if (call.opcode === Opcode.GET && !call.isPart) call.resolveAfter(released);
+    const hold = (result: Promise<unknown>): Promise<unknown> => result.then((value) => released.then(() => value));
+    for (const call of calls) if (call.opcode === Opcode.GET && !call.isPart) call.chain(hold);
     for (const pipeline of pipelines) pipeline.hasBacklog = true;
     [this.#pipelines, this.#calls, this.#endsAt] = [pipelines, calls, endsAt];
   }

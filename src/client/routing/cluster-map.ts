@@ -235,8 +235,14 @@ export class ClusterMap {
     return ![...this.allLinks()].some((link) => link.isUp);
   }
 
-  unreachable(): HengeError {
-    return this.isClosed ? closedError() : unreachableError(this.lastError);
+  /** `link`: the one that the call needs, if that is known. */
+  unreachable(link?: NodeLink): HengeError {
+    return this.isClosed ? closedError() : unreachableError(this.whyLost(link));
+  }
+
+  /** Why the link has no connection. A call without a link would have taken any node, so the last error is its own. */
+  whyLost(link: NodeLink | undefined): HengeError | undefined {
+    return link === undefined && this.isCutOff ? this.lastError : link?.pipeline.lostBy;
   }
 
   /** The copy for a `nearest` read, chosen as in copyOf. The leader if all copies are doubtful. */

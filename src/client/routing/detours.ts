@@ -13,7 +13,7 @@ import { slotOf } from '../../ring/index.js';
 import { type Call, ReadFlag } from '../calls/call.js';
 import { CopyRead, type Quota } from '../calls/copy-read.js';
 import { copyResponseOf, epochOf, respondWith } from '../calls/response.js';
-import type { RetryReasonKind } from '../calls/retry.js';
+import { LAST_TRY_MS, type RetryReasonKind } from '../calls/retry.js';
 import type { NodeLink } from '../connection/link.js';
 import type { ClusterMap } from './cluster-map.js';
 
@@ -27,9 +27,6 @@ export interface DetourEvents {
   short(call: Call, newer?: { readonly link: NodeLink; readonly epoch: number }): void;
   isOverdue(call: Call): boolean;
 }
-
-/** Time that a waiting read keeps for one more pause (retry.ts) and for a degraded read. */
-export const DETOUR_RESERVE_MS = 200;
 
 export class Detours {
   constructor(
@@ -49,7 +46,7 @@ export class Detours {
   copiesAfter(call: Call, kind: RetryReasonKind, msLeft: number): readonly Quota<NodeLink>[] | undefined {
     const mayDetour = msLeft > 0 && (kind === 'notReady' || (kind === 'lost' && call.level !== ReadFlag.NEAREST));
     if (!mayDetour || !call.isOrdinaryRead) return undefined;
-    const waits = kind === 'notReady' && msLeft > DETOUR_RESERVE_MS && this.map.hasStoppingCopy(slotOf(call.key));
+    const waits = kind === 'notReady' && msLeft > LAST_TRY_MS && this.map.hasStoppingCopy(slotOf(call.key));
     return waits ? undefined : this.copiesFor(call);
   }
 

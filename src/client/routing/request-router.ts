@@ -3,7 +3,7 @@
  * retry.ts, and cluster-map.ts knows the nodes. This file adds the timers and the clock.
  *
  *   issue ──▶ slot ──▶ link ──▶ response
- *                        │ refused, lost ──▶ judge ──▶ held by slot ──▶ link of the newest table
+ *                        │ refused, lost ──▶ judge ──▶ a pause (pauses.ts) ──▶ link of the newest table
  *                        └ leader in doubt, not ready ──▶ an ordinary read goes round it (detours.ts)
  */
 
@@ -15,8 +15,7 @@ import { closedError, HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { clearInterval, eventLoop, setInterval, setTimeout } from '../base/timers.js';
 import { Call, FrameBuffer, Mark, pacingOf, ReadFlag, type Reject, type Resolve, ResultKind } from '../calls/call.js';
-import { HeldCalls } from '../calls/held.js';
-import { Pauses } from '../calls/pauses.js';
+import { Pauses, type Refusal } from '../calls/pauses.js';
 import type { Draft } from '../calls/request.js';
 import { requestError } from '../calls/request-error.js';
 import { deadlineError, errorOf, lostError, shedError, unsentError } from '../calls/response.js';
@@ -48,14 +47,15 @@ interface Failed {
 /** The longest usual pause between two tries of a request. */
 const REFUSAL_LASTS_MS = 250;
 
+const NO_TOPOLOGY: Refusal = { cause: 'no topology', status: Status.NOT_READY, delayMs: Number.POSITIVE_INFINITY };
+
 export class RequestRouter {
   /** The public methods refuse new calls. Open ones may send further requests until `close`. */
   isClosing = false;
   /** Checks the deadlines of calls that have not reached the request router. Returns whether any are left. */
   onSweep = (): boolean => false;
   readonly #map: ClusterMap;
-  readonly #pauses = new Pauses();
-  readonly #held: HeldCalls;
+  readonly #pauses: Pauses;
   readonly sharedReads: SharedReads;
   readonly #budget = new Budget();
   readonly #detours: Detours;
@@ -83,6 +83,7 @@ export class RequestRouter {
         ...events,
         topology: (topology) => {
           this.#giveUpQuorums();
+          this.#pauses.endAll();
           events.topology(topology);
         },
         refused: (link, call, status, epoch) => this.#refused(link, call, status, epoch),
@@ -92,12 +93,14 @@ export class RequestRouter {
       this.#deadlines,
       random,
     );
-    this.#held = new HeldCalls(
-      (call) => this.#send(call),
-      (call, status) => this.#errorFor(call, status),
-    );
+    this.#pauses = new Pauses(this.#deadlines, {
+      send: (call) => this.#send(call),
+      errorFor: (call, status) => this.#errorFor(call, status),
+    });
     this.sharedReads = new SharedReads(this.#deadlines, (call) =>
-      call.pacing?.isWaiting ? shedError() : deadlineError(call, call.isUnsent, this.#map.lastError),
+      call.pacing?.isWaiting
+        ? shedError()
+        : deadlineError(call, call.isUnsent, this.#map.whyLost(this.#map.leaderOf(slotOf(call.key)))),
     );
     this.#detours = new Detours(this.#map, {
       isOverdue: (call) => this.#deadlines.isOverdue(call.deadlineAt),
@@ -195,7 +198,7 @@ export class RequestRouter {
 
   /** Number of calls whose callers are still waiting. */
   get awaited(): number {
-    let count = this.#held.count;
+    let count = this.#pauses.count;
     for (const link of this.#map.allLinks()) count += link.pipeline.awaited;
     return count;
   }
@@ -232,9 +235,7 @@ export class RequestRouter {
 
   /** Whether a new request for the key would go into the pipeline that has this call. */
   isOnRoute({ pipeline }: Call, key: Key): boolean {
-    if (this.#map.only !== undefined && this.#held.count === 0) return pipeline === this.#map.only.pipeline;
-    const slot = slotOf(key);
-    return pipeline !== undefined && pipeline === this.#map.leaderOf(slot)?.pipeline && !this.#held.blocks(slot, false);
+    return pipeline !== undefined && pipeline === (this.#map.only ?? this.#map.leaderOf(slotOf(key)))?.pipeline;
   }
 
   /** Whether the key's leader keeps the order of pipelined writes. */
@@ -294,7 +295,7 @@ export class RequestRouter {
   issue(draft: Draft): Promise<unknown> {
     this.#issued++;
     const map = this.#map;
-    if (this.#held.count > 0 || map.hasDoubtfulLink || this.#checksAll) return this.#issueChecked(draft);
+    if (map.hasDoubtfulLink || this.#checksAll) return this.#issueChecked(draft);
     if (map.only !== undefined) return map.only.pipeline.append(draft, this.sharedReads);
     const slot = slotOf(draft.key);
     const link = readLevel(draft) === ReadFlag.NEAREST ? map.nearestTo(slot) : map.leaderOf(slot);
@@ -323,7 +324,7 @@ export class RequestRouter {
   close(): void {
     const error = closedError();
     this.#map.close(error);
-    this.#held.failAll(error);
+    this.#pauses.failAll(error);
     this.#deadlines.stop();
   }
 
@@ -336,9 +337,8 @@ export class RequestRouter {
     const link = level === ReadFlag.NEAREST ? this.#map.nearestTo(slot) : this.#map.leaderOf(slot);
     const isUnreachable = link?.isDoubtful !== false && this.#map.isUnreachable(link, draft.deadlineMs);
     if (isUnreachable && !(isOrdinaryRead && this.#map.detourOf(slot) !== undefined)) {
-      return rejectLater(requestError(this.#map.unreachable(), draft, undefined));
+      return rejectLater(requestError(this.#map.unreachable(link), draft, undefined));
     }
-    if (this.#held.blocks(slot, isOrdinaryRead)) return this.#issueApart(draft, (call) => this.#held.queue(call));
     if (link?.isDoubtful === false) {
       return isOrdinaryRead ? this.#issueRead(draft, slot, link) : link.pipeline.append(draft, this.sharedReads);
     }
@@ -414,18 +414,11 @@ export class RequestRouter {
     const isOnlySlow = link?.isUp === true && !link.isBarred;
     const waitsForOthers = call.isOrdinaryRead && this.#map.hasOtherCopies && !isOnlySlow;
     if (this.#map.isClosed) call.fail(closedError());
-    else if (this.#map.routes === undefined) this.#awaitTopology(call);
+    else if (this.#map.routes === undefined) this.#pauses.add(call, NO_TOPOLOGY);
     else if (copies !== undefined) this.#detours.begin(call, copies);
     else if (waitsForOthers || link === undefined) this.#retry(call, 'short', Status.NOT_READY);
     else if (this.#bars(link, this.msLeft(call.deadlineAt))) call.fail(barredError(link));
     else this.#adopt(link, call);
-  }
-
-  /** Holds the call until the topology is known. */
-  #awaitTopology(call: Call): void {
-    const msLeft = this.msLeft(call.deadlineAt);
-    if (msLeft <= 0) call.fail(this.#map.unreachable());
-    else this.#held.add(call, Status.NOT_READY, this.#map.isKnownWithin(msLeft));
   }
 
   #adopt(link: NodeLink, call: Call): void {
@@ -449,7 +442,7 @@ export class RequestRouter {
   }
 
   #refused(link: NodeLink, call: Call, status: number, epoch: number): void {
-    if (call.attempts > 1) this.#refusedAt = this.#deadlines.steady.now();
+    if (call.attempts > (status === Status.MOVED ? 1 : 0)) this.#refusedAt = this.#deadlines.steady.now();
     if (status === Status.NOT_IN_SYNC) this.#map.noteLagging(link, slotOf(call.key));
     if (call.isPart || (status === Status.NOT_READY && this.#mayNotWait(call))) {
       if (status === Status.MOVED) void this.#map.learn(epoch, link);
@@ -547,8 +540,7 @@ export class RequestRouter {
       this.#detours.begin(call, copies);
       return;
     }
-    const waiting = this.#held.count;
-    const delayMs = retryAfter({ kind, isWrite, attempts, msLeft, waiting }, this.#budget, this.random);
+    const delayMs = retryAfter({ kind, isWrite, attempts, msLeft }, this.#budget, this.random);
     if (delayMs !== undefined) this.#again(call, kind, status, delayMs, from);
     else call.fail(from?.error === undefined ? this.#errorFor(call, status) : lostError(call, from.error));
   }
@@ -561,19 +553,17 @@ export class RequestRouter {
     } else if (kind === 'notInSync' || (kind === 'lost' && delayMs === 0)) {
       this.#send(call);
     } else {
-      this.#held.add(call, status, this.#pause(delayMs, from));
-      this.#deadlines.start();
+      const { link = this.#linkFor(call, slotOf(call.key)), epoch = 0 } = from ?? {};
+      const learn = link && (() => this.#map.learn(epoch, link));
+      this.#pauses.add(call, { cause: `${link?.address} ${kind} ${epoch}`, status, delayMs, learn });
     }
   }
 
   /** The error of a call that no node ran. */
   #errorFor(call: Call, status: number): HengeError {
-    return this.#map.isCutOff ? this.#map.unreachable() : errorOf(status, '', call);
-  }
-
-  async #pause(delayMs: number, from: Failed | undefined): Promise<void> {
-    if (from?.epoch !== undefined) await this.#map.learn(from.epoch, from.link);
-    if (delayMs > 0) await this.#pauses.wait(delayMs, { nowMs: this.now, waiting: this.#held.count });
+    const map = this.#map;
+    if (map.routes !== undefined && !map.isCutOff) return errorOf(status, '', call);
+    return map.unreachable(map.leaderOf(slotOf(call.key)));
   }
 
   /** Repeats upkeep by the time of the nodes, without keeping the process alive. Returns a function that ends it. */
@@ -584,9 +574,9 @@ export class RequestRouter {
 
   #sweep(): boolean {
     this.#map.sweep();
-    this.#held.expire(this.#deadlines);
+    this.#pauses.sweep();
     this.sharedReads.sweep();
-    return this.onSweep() || this.#held.count > 0 || this.#map.needsSweeps;
+    return this.onSweep() || this.#pauses.count > 0 || this.#map.needsSweeps;
   }
 }
 

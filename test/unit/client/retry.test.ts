@@ -138,21 +138,3 @@ describe('reconnecting', () => {
     expect(reconnectDelayMs(5, () => 0)).toBeLessThan(reconnectDelayMs(5, () => 0.99));
   });
 });
-
-it('a request among thousands is retried far less often, but as early and for as long', () => {
-  const pausesAmong = (waiting: number): number[] => {
-    const pauses: number[] = [];
-    for (let msLeft = 8_000; ; ) {
-      const reason = { kind: 'short', isWrite: false, attempts: pauses.length, msLeft, waiting } as const;
-      const pause = retryAfter(reason, new Budget(0), () => 0.5);
-      if (pause === undefined) return pauses;
-      pauses.push(pause);
-      msLeft -= pause;
-    }
-  };
-  const [alone, crowded] = [pausesAmong(0), pausesAmong(10_000)];
-  expect(pausesAmong(500)).toEqual(alone);
-  expect(crowded.slice(0, 5)).toEqual(alone.slice(0, 5));
-  expect(crowded.length).toBeLessThan(alone.length / 4);
-  expect(crowded.reduce((sum, pause) => sum + pause)).toBeGreaterThan(7_950);
-});
