@@ -61,6 +61,7 @@ export type ResultKind = (typeof ResultKind)[keyof typeof ResultKind];
 const OPCODE_AT = 4;
 const FLAGS_AT = 5;
 const DEADLINE_AT = 6;
+const EXTRAS_BYTES_AT = 14;
 const PURPOSE_AT = 15;
 /** Most callers that one frame can stand for. */
 export const CALLERS_MAX = 0x100 >> Purpose.COUNT_SHIFT;
@@ -131,12 +132,18 @@ export interface Pacing {
   readonly wasPaced: boolean;
 }
 
+/** A call that waits in its key's queue. */
+export interface Queued {
+  readonly request: Call;
+  readonly deadlineMs: number;
+}
+
 /** For a call that no pipeline has yet. */
 export function pacingOf(request: Pick<Pacing, 'bulk' | 'deadlineMs'> | undefined): Pacing | undefined {
   return request?.bulk && { bulk: request.bulk, deadlineMs: request.deadlineMs, isWaiting: false, wasPaced: false };
 }
 
-/** A write's place in the queue of its key (order/started-writes.ts). */
+/** A started write's place in the queue of its key (order/place.ts). */
 export interface CallTracker {
   /** Later writes wait for it that could run without the key's absent copies. */
   readonly isInTheWay: boolean;
@@ -168,11 +175,13 @@ export class FrameBuffer {
   isRetired = false;
 
   constructor(size: number) {
-    this.bytes = Buffer.allocUnsafeSlow(size);
+    this.bytes = Buffer.allocUnsafe(size);
     this.view = new DataView(this.bytes.buffer, this.bytes.byteOffset, size);
   }
 }
 
+/** Takes the call that serves a request. For a read, that may be the call of an equal one. */
+export type Begun = (call: Call) => void;
 export type Resolve = (value: unknown) => void;
 export type Reject = (error: Error) => void;
 
@@ -191,7 +200,7 @@ interface Carrier {
   readonly destination: Destination | undefined;
   readonly keepsOrder: boolean;
   hasRoomBehind(writes: number): boolean;
-  readonly window: { expedite(call: Call): void };
+  readonly window: { holds(call: Call, behind: readonly Queued[], onLeave: (isSent: boolean) => void): void };
   isUnsent(call: Call): boolean;
   isOverdue(deadlineAt: number): boolean;
   report(key: Key, purpose: number, reads: number): void;
@@ -220,6 +229,8 @@ export const Mark = {
   HAS_STEPS: 128,
   /** It fails before its deadline if the cluster has too few members for a quorum. */
   AWAITS_NO_MEMBERS: 256,
+  /** It has waited for a window behind an earlier request of its key, and so goes to the front of its lane. */
+  HAS_TURN: 512,
 } as const;
 
 /** The part of a request that is not in its frame. */
@@ -305,10 +316,40 @@ export class Call {
     resolve(step(result));
   }
 
-  /** Ends the call without a result. Another request serves its caller. */
-  giveUpCaller(): { readonly resolve: Resolve; readonly reject: Reject } {
-    this.isSettled = true;
-    return { resolve: this.resolve, reject: this.reject };
+  /** Makes a write that no node has run an unsent one again. Its frame must be detached. */
+  reset(): void {
+    this.dropFollows();
+    this.tracker = this.pacing = undefined;
+    this.attempts = 0;
+    this.marks &= Mark.AWAITS_NO_COPIES | Mark.AWAITS_NO_MEMBERS;
+  }
+
+  /** A further request with the same frame, which must be detached. */
+  repeat(followUp: FollowUp, resolve: Resolve, reject: Reject): Call {
+    const { opcode, resultKind, decoder } = this;
+    const call = new Call(
+      { opcode, resultKind, decoder, followUp, marks: 0 },
+      this.deadlineAt,
+      this.buffer,
+      resolve,
+      reject,
+    );
+    call.bytes = this.bytes;
+    call.dropFollows();
+    return call;
+  }
+
+  private dropFollows(): void {
+    this.bytes = this.plainBytes;
+    this.buffer.view.setUint32(this.start, this.bytes - 4, true);
+    this.buffer.view.setUint8(this.start + OPCODE_AT, this.opcode);
+  }
+
+  /** For an unsent call. The buffer has only that frame. */
+  takeFrame(buffer: FrameBuffer): void {
+    this.buffer = buffer;
+    this.start = 0;
+    this.bytes = buffer.end;
   }
 
   /** For two equal requests. */
@@ -324,9 +365,9 @@ export class Call {
     return this.pipeline === pipeline && this.attempts === 0 && !this.is(Mark.HAS_PARTS);
   }
 
-  fail(reason: Error): void {
+  fail(reason: Error, destination = this.pipeline?.destination): void {
     if (this.isSettled) return;
-    const error = this.isPart ? reason : this.explain(reason);
+    const error = this.isPart ? reason : this.explain(reason, destination);
     this.isSettled = true;
     this.tracker?.failed(error);
     this.reject(error);
@@ -334,9 +375,9 @@ export class Call {
   }
 
   /** The error with this call's operation, node and key. The frame of a settled call may hold another key by now. */
-  explain(error: Error): Error {
+  explain(error: Error, destination = this.pipeline?.destination): Error {
     const request = this.isSettled ? { opcode: this.opcode, key: '' } : this;
-    return requestError(error, request, this.pipeline?.destination);
+    return requestError(error, request, destination);
   }
 
   /** The call will be served by a request that has not left this process yet. */
@@ -391,9 +432,14 @@ export class Call {
     return this.buffer.view.getUint8(this.start + PURPOSE_AT) & Purpose.MASK;
   }
 
+  /** The time that the frame gives its node; 65 seconds at most. */
+  get deadlineMs(): number {
+    return this.buffer.view.getUint16(this.start + DEADLINE_AT, true);
+  }
+
   /** When the frame was handed to a pipeline, to the millisecond; wrong for deadlines beyond 65 seconds. */
   get sentAt(): number {
-    return this.deadlineAt - this.buffer.view.getUint16(this.start + DEADLINE_AT, true);
+    return this.deadlineAt - this.deadlineMs;
   }
 
   get isWrite(): boolean {
@@ -402,6 +448,14 @@ export class Call {
 
   get flags(): number {
     return this.buffer.view.getUint8(this.start + FLAGS_AT);
+  }
+
+  set flags(flags: number) {
+    this.buffer.view.setUint8(this.start + FLAGS_AT, flags);
+  }
+
+  get encoding(): number {
+    return this.buffer.view.getUint8(this.start + PURPOSE_AT);
   }
 
   /** The bit of `Feature` that its node needs; 0: none. */
@@ -484,11 +538,23 @@ export class Call {
     return heir;
   }
 
-  /** The key in the frame: a view, not a copy. */
+  /** The extras, the key and the value are views of the frame, not copies. */
+  get extras(): Buffer {
+    return this.buffer.bytes.subarray(this.start + REQUEST_HEADER_BYTES, this.keyAt);
+  }
+
   get key(): Buffer {
-    const keyBytes = this.buffer.view.getUint16(this.start + 12, true);
-    const keyAt = this.start + REQUEST_HEADER_BYTES + this.buffer.view.getUint8(this.start + 14);
-    return this.buffer.bytes.subarray(keyAt, keyAt + keyBytes);
+    const { keyAt } = this;
+    return this.buffer.bytes.subarray(keyAt, keyAt + this.buffer.view.getUint16(this.start + 12, true));
+  }
+
+  get value(): Buffer {
+    const end = this.start + this.plainBytes;
+    return this.buffer.bytes.subarray(end - this.valueBytes, end);
+  }
+
+  private get keyAt(): number {
+    return this.start + REQUEST_HEADER_BYTES + this.buffer.view.getUint8(this.start + EXTRAS_BYTES_AT);
   }
 
   /** The frame's length without what FOLLOWS adds. */
@@ -497,10 +563,7 @@ export class Call {
   }
 
   get valueBytes(): number {
-    const { view } = this.buffer;
-    return (
-      this.plainBytes - REQUEST_HEADER_BYTES - view.getUint8(this.start + 14) - view.getUint16(this.start + 12, true)
-    );
+    return this.start + this.plainBytes - this.keyAt - this.buffer.view.getUint16(this.start + 12, true);
   }
 
   /** Copies the frame to memory of its own, so that the call can wait while its frame buffer is reused. */

@@ -3,9 +3,9 @@
  * (call.ts), and the draft is free for the next one.
  */
 
-import { Opcode, Purpose, readRequest } from '../../protocol/index.js';
+import { Opcode, Purpose } from '../../protocol/index.js';
 import type { Key } from '../base/key.js';
-import { type Bulk, type Call, type CallTracker, type Decoder, type FollowUp, ResultKind } from './call.js';
+import { type Bulk, type CallTracker, type Decoder, type FollowUp, ResultKind } from './call.js';
 
 const EXTRAS_BYTES_MAX = 64;
 /** V8 records each store of a new key or value into an old object, so a draft is replaced before it grows old. */
@@ -82,19 +82,15 @@ export function copyOfDraft(draft: Omit<Draft, 'begin'>): Draft {
   return copy;
 }
 
-/** A copy of the call's request. */
-export function draftOf({ buffer, start, resultKind }: Call): Draft {
-  const { opcode, flags, encoding, deadlineMs, extras, key, value } = readRequest(buffer.bytes, start);
-  const draft = Object.assign(new Draft(), { opcode, flags, encoding, deadlineMs, resultKind });
-  draft.key = Buffer.from(key);
-  draft.value = Buffer.from(value);
-  draft.extrasBytes = extras.copy(draft.extras);
-  return draft;
-}
-
 /** A request without a key, whose response comes undecoded, as a ResponseFrame. */
 export function rawDraft(opcode: number, deadlineMs: number, value?: Buffer): Draft {
   const draft = new Draft().begin(opcode, '', ResultKind.RAW, deadlineMs);
   draft.value = value;
   return draft;
 }
+
+/** Roughly the memory of a waiting request besides its value. */
+const REQUEST_BYTES = 1_024;
+
+export const heldBytesOf = ({ value }: Draft): number =>
+  REQUEST_BYTES + (typeof value === 'object' || typeof value === 'string' ? value.length : 0);

@@ -13,7 +13,7 @@
 
 import { isWrite, Opcode, Purpose, REQUEST_HEADER_BYTES, RequestFlag } from '../../protocol/index.js';
 import type { Deadlines } from '../base/deadlines.js';
-import type { Call, FrameBuffer, Pacing, Reject, Resolve, Sharer } from './call.js';
+import type { Begun, Call, FrameBuffer, Pacing, Reject, Resolve, Sharer } from './call.js';
 import type { Draft } from './request.js';
 
 /** As many reads as getMany has in flight. After so many distinct ones the table begins anew. */
@@ -22,6 +22,8 @@ const ENTRIES_MAX = 4_096;
 const BUCKET_BITS = 13;
 /** Callers of one request, as many as a node may have requests in flight. Further ones begin another request. */
 const SHARERS_MAX = 65_536;
+
+type Joining = Pick<Draft, 'opcode' | 'flags' | 'encoding' | 'resultKind' | 'deadlineMs' | 'bulk'>;
 
 export class SharedReads {
   /** Entries are numbered from 1; 0 ends a chain. */
@@ -33,8 +35,6 @@ export class SharedReads {
   /** Hash of the request that `join` saw last, and whether it may be shared. */
   #hash = 0;
   #isShareable = false;
-  /** The entry that serves that request. */
-  #last = 0;
   /** Requests whose callers have different deadlines, by their lists of sharers. */
   readonly #uneven = new Map<Sharer[], Call>();
 
@@ -45,34 +45,44 @@ export class SharedReads {
   ) {}
 
   /**
-   * Adds the caller to an unsent request that equals the draft, whose frame was just written at the frame buffer's end.
+   * Adds the caller to an unsent request that equals the draft, whose frame begins at `start`.
    * Undefined if there is none. Must see every request of a key, since writes end the sharing. Callers that share a
    * fill lease get the same token, and so share their load too. The client's own leases are not shared.
    *
    * Hot path: the key's hash and a look at its bucket, without allocation.
    */
-  join(draft: Draft, buffer: FrameBuffer): Promise<unknown> | undefined {
+  join(draft: Joining, buffer: FrameBuffer, start: number, begun?: Begun): Promise<unknown> | undefined {
     this.#isShareable =
       draft.opcode === Opcode.GET && ((draft.flags & RequestFlag.LEASE) === 0 || draft.encoding !== Purpose.OWN);
-    this.#last = 0;
     this.#dropSent();
     if (!this.#isShareable) {
-      if (this.#count > 0 && isWrite(draft.opcode)) this.#heads[bucketOf(keyHashOf(buffer))] = 0;
+      if (this.#count > 0 && isWrite(draft.opcode)) this.#heads[bucketOf(keyHashAt(buffer.view, start))] = 0;
       return undefined;
     }
-    const hash = keyHashOf(buffer);
+    const hash = keyHashAt(buffer.view, start);
     this.#hash = hash;
     for (let entry = this.#heads[bucketOf(hash)] as number; entry !== 0; entry = this.#next[entry] as number) {
       if (this.#hashes[entry] !== hash) continue;
       const call = this.#calls[entry] as Call;
-      if (!call.isUnsent || call.resultKind !== draft.resultKind || !call.equalsRead(buffer, buffer.end)) continue;
+      if (!call.isUnsent || call.resultKind !== draft.resultKind || !call.equalsRead(buffer, start)) continue;
       const paced = call.pacing?.wasPaced ? call.pacing : undefined;
       if ((paced !== undefined && !isPacedLike(paced, draft)) || (call.sharers?.length ?? 0) >= SHARERS_MAX) continue;
-      this.#last = entry;
-      if (paced?.bulk === undefined) return this.#share(call, draft.deadlineMs);
-      return new Promise((resolve, reject) => call.share({ resolve, reject, deadlineAt: undefined }));
+      const result = this.#share(call, paced?.bulk === undefined ? draft.deadlineMs : undefined);
+      begun?.(call);
+      return result;
     }
     return undefined;
+  }
+
+  /** `join` and `add` for a call that has waited. True: another call serves it. */
+  joinUnsent(call: Call, begun: Begun | undefined): boolean {
+    const { opcode, flags, encoding, resultKind, pacing } = call;
+    const deadlineMs = pacing?.deadlineMs ?? this.deadlines.msLeft(call.deadlineAt);
+    const joining = { opcode, flags, encoding, resultKind, deadlineMs, bulk: pacing?.bulk };
+    const result = this.join(joining, call.buffer, call.start, begun);
+    if (result === undefined) this.add(call);
+    else call.succeed(result);
+    return result !== undefined;
   }
 
   /** Takes the call that was made of the draft that `join` saw last. Hot path: five stores. */
@@ -81,19 +91,16 @@ export class SharedReads {
     if (this.#count === ENTRIES_MAX) this.reset();
     const entry = ++this.#count;
     const bucket = bucketOf(this.#hash);
-    this.#last = entry;
     this.#calls[entry] = call;
     this.#hashes[entry] = this.#hash;
     this.#next[entry] = this.#heads[bucket] as number;
     this.#heads[bucket] = entry;
   }
 
-  /** The call that serves the read which was just issued. */
-  get last(): Call | undefined {
-    return this.#calls[this.#last];
-  }
-
-  #share(call: Call, deadlineMs: number): Promise<unknown> {
+  /** `deadlineMs`: undefined if the caller's deadline is that of the request. */
+  #share(call: Call, deadlineMs: number | undefined): Promise<unknown> {
+    if (deadlineMs === undefined)
+      return new Promise((resolve, reject) => call.share({ resolve, reject, deadlineAt: undefined }));
     return new Promise((resolve: Resolve, reject: Reject) => {
       const deadlineAt = (call.pipeline?.readClock() ?? this.deadlines.now()) + deadlineMs;
       const isUneven = deadlineAt !== call.deadlineAt;
@@ -133,7 +140,7 @@ export class SharedReads {
 }
 
 /** Whether the draft would wait in the same way. */
-function isPacedLike(own: Pacing, { bulk, deadlineMs }: Draft): boolean {
+function isPacedLike(own: Pacing, { bulk, deadlineMs }: Joining): boolean {
   const areRenewed = bulk?.renewsDeadlines === true && own.bulk?.renewsDeadlines === true;
   return deadlineMs === own.deadlineMs && (bulk === own.bulk || areRenewed);
 }
@@ -143,10 +150,7 @@ const MIX = 0x9e3779b1 | 0;
 
 const bucketOf = (hash: number): number => Math.imul(hash, MIX) >>> (32 - BUCKET_BITS);
 
-/** The hash of the key in the frame at the frame buffer's end. */
-export const keyHashOf = ({ view, end }: FrameBuffer): number => keyHashAt(view, end);
-
-/** It takes four bytes a step, which a string does not allow. */
+/** The hash of the key in the frame that begins at `start`. It takes four bytes a step, which a string does not allow. */
 export function keyHashAt(view: DataView, start: number): number {
   let hash = view.getUint16(start + 12, true);
   let at = start + REQUEST_HEADER_BYTES + view.getUint8(start + 14);

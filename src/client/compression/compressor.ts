@@ -4,7 +4,7 @@
  */
 
 import { Encoding, Opcode } from '../../protocol/index.js';
-import type { Draft } from '../calls/request.js';
+import { type Draft, heldBytesOf } from '../calls/request.js';
 import { type Encoded, innerOf } from '../codec/codec.js';
 import {
   COMPRESSED_AT_ONCE_BYTES_MAX,
@@ -13,8 +13,7 @@ import {
   compressInPool,
   isTooLarge,
 } from '../codec/compression.js';
-import type { Encoder } from '../order/key-queues.js';
-import { heldBytesOf } from '../order/waiter.js';
+import type { Encoder } from '../order/key-queue.js';
 
 export class Compressor implements Encoder {
   #bytesInPool = 0;

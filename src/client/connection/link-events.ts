@@ -10,6 +10,7 @@ import type { Flusher } from './flusher.js';
 import type { Forwarders } from './forwarders.js';
 import type { ConnectionSettings } from './options.js';
 import type { PipelineEvents } from './pipeline.js';
+import type { WaitingReads } from './window/waiting-reads.js';
 
 /** Whether a node is of the client's cluster. 'unknown': the client has nothing to compare it with yet. */
 export type Kinship = 'own' | 'foreign' | 'unknown';
@@ -40,6 +41,7 @@ export interface LinkOptions extends ConnectionSettings {
   readonly deadlines: Deadlines;
   readonly flusher: Flusher;
   readonly sizes: SizesByPrefix;
+  readonly waitingReads: WaitingReads;
   /** The steady clock, for judging nodes. */
   readonly clock: () => number;
   readonly random: () => number;

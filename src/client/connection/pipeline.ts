@@ -24,7 +24,7 @@ import {
 import { type Deadlines, SILENT_MS_MIN, SWEEP_MS } from '../base/deadlines.js';
 import type { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { Call, FrameBuffer, Mark, type Reject, type Resolve } from '../calls/call.js';
+import { type Begun, Call, FrameBuffer, Mark, type Reject, type Resolve } from '../calls/call.js';
 import { Refusals } from '../calls/refusals.js';
 import type { Draft } from '../calls/request.js';
 import type { Destination } from '../calls/request-error.js';
@@ -192,12 +192,12 @@ export class Pipeline implements FrameSink, Flushed, Sender {
   }
 
   /**
-   * Writes the request into the batch, and returns a promise of its result. `begun` gets the call, if one is made.
+   * Writes the request into the batch, and returns a promise of its result. `begun` gets the call that serves it.
    *
    * Hot path: one promise with its two functions and one Call are allocated; the frame is written once, in place.
    * @throws HengeError INVALID_KEY, VALUE_TOO_LARGE
    */
-  append(draft: Draft, shared?: SharedReads, begun?: (call: Call) => void): Promise<unknown> {
+  append(draft: Draft, shared?: SharedReads, begun?: Begun): Promise<unknown> {
     const isTight = !this.#pending.makeRoom() || this.#batchBytes >= this.limits.unsentBytesMax;
     if (isTight || this.#transport === undefined || this.isHeldBack || this.refusal !== undefined) {
       this.onDemand?.();
@@ -209,7 +209,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     const buffer = this.#buffer;
     const id = this.#pending.nextId();
     const bytes = writeFrame(buffer, draft, id, this.valueBytesMax);
-    const joined = shared?.join(draft, buffer);
+    const joined = shared?.join(draft, buffer, buffer.end, begun);
     if (joined !== undefined) return joined;
 
     if (this.#batchBytes === 0 || !this.#isFlushScheduled) this.readClock();
@@ -251,7 +251,8 @@ export class Pipeline implements FrameSink, Flushed, Sender {
   /** Takes a call whose frame was already written, for this node or another one. The call fails if there is no room. */
   adopt(call: Call): void {
     this.onDemand?.();
-    const isFull = !this.#pending.makeRoom();
+    // The items of a bulk call wait in the window for room.
+    const isFull = !this.#pending.makeRoom() && call.pacing?.bulk === undefined;
     const refusal = this.refusal?.() ?? (isFull ? this.#full('requests in flight') : undefined);
     if (refusal !== undefined) {
       call.fail(refusal);
@@ -624,7 +625,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
 
   /** The sent calls (or the unsent ones) whose callers are still waiting. */
   waiting(isSent: boolean): Call[] {
-    const behind = isSent ? [] : this.window.waiting.all().map(({ ticket }) => ticket.call);
+    const behind = isSent ? [] : this.window.waiting.all().map(({ call }) => call);
     return [...this.#open(isSent), ...behind.filter(({ isSettled }) => !isSettled)];
   }
 

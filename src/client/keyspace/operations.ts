@@ -56,7 +56,7 @@ import type { GetOrSetOptions, LoadSettings } from '../loading/options.js';
 import type { Locks } from '../locks/locks.js';
 import { fullNameOf, type HeldLock, type Lock, type LockHolder, type LockOptions } from '../locks/options.js';
 import { isForNear, type Near } from '../near/near.js';
-import type { Steps } from '../order/waiter.js';
+import type { Steps } from '../order/place.js';
 import type { ReadNote } from '../reading/counts.js';
 import { Reads } from '../reading/reads.js';
 import { WRAPPER_ONLY } from '../reading/value-resolver.js';

@@ -8,6 +8,7 @@
 import { Encoding, Limit, Opcode, RequestFlag } from '../../protocol/index.js';
 import type { Key } from '../base/key.js';
 import { LinkedMap } from '../base/linked-map.js';
+import type { Call } from '../calls/call.js';
 import type { Draft } from '../calls/request.js';
 import type { Encoded } from '../codec/codec.js';
 import { Chunks, type Job, type Target } from './chunks.js';
@@ -25,6 +26,9 @@ const UTF8_BYTES_MAX = 3;
 const SEEN_MAX = 4_096;
 /** Times that a touch extends the chunks, while other touches keep extending their head. */
 const TOUCHES_MAX = 8;
+
+/** A draft or a call. */
+type Written = Pick<Draft, 'opcode' | 'key' | 'flags' | 'deadlineMs'>;
 
 export class LargeValues {
   readonly chunks: Chunks;
@@ -52,6 +56,12 @@ export class LargeValues {
 
   issue(draft: Draft): Promise<unknown> {
     return this.#isInUse ? this.#pass(draft) : this.router.issue(draft);
+  }
+
+  /** The same for a call that has waited, right before it is sent. */
+  passWaiting(call: Call): void {
+    const release = this.#isInUse ? this.#releaseFor(call) : undefined;
+    if (release !== undefined) call.chain(release);
   }
 
   upload(draft: Draft): Promise<unknown> {
@@ -187,32 +197,36 @@ export class LargeValues {
 
   /** Sends a request that has no large value itself, but whose key may hold one. */
   #pass(draft: Draft): Promise<unknown> {
-    if (draft.opcode === Opcode.DELETE) {
-      // The delete checks the chunks for its result, so a later write must leave them to it.
-      if (this.#seen.size > 0 && (draft.flags & RequestFlag.IF_VERSION) === 0) this.#seen.delete(idOf(draft.key));
-      if (!this.#areDeletesDescribed) return this.#delete(draft);
-    }
-    const seen = draft.opcode === Opcode.SET && this.#seen.size > 0 ? this.#seen.get(idOf(draft.key)) : undefined;
-    if (seen === undefined) return this.router.issue(draft);
-    const job = jobOf(draft);
-    const isConditional = (draft.flags & (RequestFlag.IF_ABSENT | RequestFlag.IF_VERSION)) !== 0;
-    const written = this.router.issue(draft);
-    // A refused write leaves the chunks to the call that does replace their head.
-    const replaced = written.then(
-      (version) => (isConditional && version === undefined ? undefined : seen),
-      () => undefined,
-    );
-    return this.#replace(job, written, replaced);
+    const release = this.#releaseFor(draft);
+    return release === undefined ? this.router.issue(draft) : release(this.chunks.send(draft));
   }
 
-  #delete(draft: Draft): Promise<unknown> {
-    const job = jobOf(draft);
-    // The read travels just ahead of the delete. If it fails, the chunks are left to expiry and eviction.
-    const head = this.chunks.present(job).then(
-      (present) => present?.head,
-      () => undefined,
-    );
-    return this.#replace(job, this.chunks.send(draft), head);
+  /** For a write that is about to be sent: the step that deletes the chunks which it replaces, if there may be any. */
+  #releaseFor(write: Written): ((written: Promise<unknown>) => Promise<unknown>) | undefined {
+    const { opcode, key, flags } = write;
+    // The delete checks the chunks for its result, so a later write must leave them to it.
+    if (opcode === Opcode.DELETE && this.#seen.size > 0 && (flags & RequestFlag.IF_VERSION) === 0)
+      this.#seen.delete(idOf(key));
+    if (opcode === Opcode.DELETE && !this.#areDeletesDescribed) {
+      const job = jobOf(write);
+      // The read travels just ahead of the delete. If it fails, the chunks are left to expiry and eviction.
+      const head = this.chunks.present(job).then(
+        (present) => present?.head,
+        () => undefined,
+      );
+      return (written) => this.#replace(job, written, head);
+    }
+    const seen = opcode === Opcode.SET && this.#seen.size > 0 ? this.#seen.get(idOf(key)) : undefined;
+    if (seen === undefined) return undefined;
+    const job = jobOf(write);
+    const isConditional = (flags & (RequestFlag.IF_ABSENT | RequestFlag.IF_VERSION)) !== 0;
+    // A refused write leaves the chunks to the call that does replace their head.
+    const replaced = (written: Promise<unknown>): Promise<Head | undefined> =>
+      written.then(
+        (version) => (isConditional && version === undefined ? undefined : seen),
+        () => undefined,
+      );
+    return (written) => this.#replace(job, written, replaced(written));
   }
 
   #replace(job: Job, written: Promise<unknown>, replaced: Promise<Head | undefined>): Promise<unknown> {
@@ -225,7 +239,7 @@ export class LargeValues {
   }
 }
 
-export const jobOf = ({ key, deadlineMs, flags }: Draft): Job => ({
+export const jobOf = ({ key, deadlineMs, flags }: Written): Job => ({
   key: typeof key === 'string' ? key : Buffer.from(key),
   deadlineMs,
   level: flags & RequestFlag.LEVEL_MASK,

@@ -5,8 +5,9 @@
  */
 
 import { joinKeys, type Key } from '../base/key.js';
+import { runningHashOf } from '../base/key-hash.js';
 import type { Bulk } from '../calls/call.js';
-import { idOf, runningHashOf } from './key-table.js';
+import { idOf } from './key-table.js';
 import type { ItemList, UnsentItems } from './unsent-items.js';
 
 /** A batch takes at least so long to draft and to decode. */

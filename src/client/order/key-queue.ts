@@ -3,36 +3,37 @@
  *
  *   started writes (started-writes.ts) ◀── waiting calls
  *
- * Calls are pipelined. They wait here only behind a call that is not ready, was refused, takes several steps, or has
- * gone to another node. reads-behind.ts says when a read stops waiting.
- *
- * Deadlines run while calls wait for the cluster, but not while this client compresses or uploads a value of the key.
- * Nor does the time count that a slow event loop has added to the preparation of an earlier write.
+ * Calls are pipelined. They wait here only while something holds the queue: holds.ts lists the reasons, and
+ * reads-behind.ts says when a read stops waiting.
  */
 
-import { Encoding, Opcode, RequestFlag } from '../../protocol/index.js';
+import { Opcode, RequestFlag, Status } from '../../protocol/index.js';
 import { abortError } from '../base/abort.js';
-import { HengeError, type HengeErrorCode } from '../base/errors.js';
+import { HengeError } from '../base/errors.js';
 import { Fifo } from '../base/fifo.js';
-import { type Call, Mark } from '../calls/call.js';
-import { type Draft, draftOf } from '../calls/request.js';
-import { decodeInteger } from '../codec/codec.js';
+import type { Key } from '../base/key.js';
+import { type Begun, type Call, Mark } from '../calls/call.js';
+import type { Draft } from '../calls/request.js';
+import { requestError } from '../calls/request-error.js';
+import { deadlineError, errorOf } from '../calls/response.js';
 import type { RequestRouter } from '../routing/request-router.js';
-import { issueRun, type Run, runOf } from './fallback/coalescing.js';
+import { type Clear, clearBefore } from './clears.js';
+import { issueRun, type Run, runOf } from './coalescing.js';
+import { HOLDS, type Hold, lateError, stopsDeadlines } from './holds.js';
 import type { KeyTable } from './key-table.js';
-import { HeldRead, nextStepOf, pipelineRead, type Read, type ReadQueue, seesTouches } from './reads-behind.js';
-import { isBlind, isTake, needsCopies, type StartedWrite, signatureOf, type WriteKind } from './started-write.js';
-import { StartedWrites, WINDOW_MAX } from './started-writes.js';
 import {
   type Ahead,
-  fail,
-  lateError,
+  type Candidate,
+  isBlind,
+  isTake,
   NO_WRITE,
-  noResponseError,
-  type Steps,
-  type Timed,
-  type Waiter,
-} from './waiter.js';
+  needsCopies,
+  Place,
+  type RequestKind,
+  signatureOf,
+} from './place.js';
+import { flagsForLeader, isOrdinaryRead, nextStepOf, ReadBehind, type ReadQueue, seesTouches } from './reads-behind.js';
+import { StartedWrites, WINDOW_MAX } from './started-writes.js';
 
 /** Hands writes to the request router. */
 export interface Writer {
@@ -40,17 +41,30 @@ export interface Writer {
   isUpload(draft: Draft): boolean;
   issue(draft: Draft): Promise<unknown>;
   upload(draft: Draft): Promise<unknown>;
+  /** `issue` in two steps, for a write that waits between them. */
+  prepare(draft: Draft): void;
+  send(call: Call): void;
+}
+
+/** Changes the value of a draft. */
+export interface Encoder {
+  /** False: the draft is unchanged, because that would take too long. */
+  tryEncode(draft: Draft): boolean;
+  /** For a draft that `tryEncode` has left. Never rejects. */
+  encodeLater(draft: Draft): Promise<void>;
 }
 
 export interface QueueParts {
   readonly router: RequestRouter;
   readonly writer: Writer;
+  readonly encoder: Encoder | undefined;
   readonly table: KeyTable<KeyQueue>;
+  readonly clears: readonly Clear[];
   /** The queues that have deadlines to check. */
   readonly watched: Set<KeyQueue>;
 }
 
-type WaitingRead = Waiter & Read & { held?: HeldRead };
+type Timed = Pick<Place, 'deadlineAt' | 'deadlineMs'> & Partial<Pick<Place, 'clear' | 'call'>>;
 
 /** Waits for the writes up to this sequence, and holds up nothing. `look` returns whether its wait is over. */
 interface Follower {
@@ -60,8 +74,6 @@ interface Follower {
 
 /** A sweep looks at every waiting call, so a long queue gets fewer sweeps. */
 const SWEPT_PER_MS_MAX = 1_000;
-/** A call that waited behind such a failure would have met it too. */
-const SHARED_FAILURES: readonly HengeErrorCode[] = ['NOT_READY', 'NOT_ENOUGH_REPLICAS', 'UNREACHABLE'];
 /** A node copies and replicates the whole value for each append. So a longer burst of them goes as one request. */
 const APPENDS_WINDOW = 256;
 const NOW = Promise.resolve();
@@ -70,15 +82,21 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
   nextInBucket: KeyQueue | undefined = undefined;
   /** Streams that are being read for this key, and need `overwrittenBy`. */
   streams = 0;
-  #waiters: Fifo<Waiter> | undefined = undefined;
+  #waiting: Fifo<Place> | undefined = undefined;
   #followers: Follower[] | undefined = undefined;
-  /** The sequence of the last write that is no touch. */
+  /** The sequences of the last write that is no touch, and of the last that is no delete either. */
   #changedBy = NO_WRITE;
-  #lastDelete: StartedWrite | Waiter | undefined = undefined;
-  #keptTtl: StartedWrite | undefined = undefined;
+  #createdBy = NO_WRITE;
+  #lastDelete: Place | undefined = undefined;
+  #keptTtl: Place | undefined = undefined;
+  /** The last waiting call that is no item of a bulk call. */
+  #lastSingle: Place | undefined = undefined;
+  /** The calls up to this sequence have waited for the window already, behind an earlier request of the key. */
+  #turnUpTo = NO_WRITE;
   #progressAt = 0;
   #sweepAt = 0;
-  #failure: HengeErrorCode | undefined = undefined;
+  /** The level of the last write that has ended, if it failed because its leader was not ready. */
+  #notReadyLevel = Number.POSITIVE_INFINITY;
   #isDue = false;
 
   constructor(
@@ -93,51 +111,60 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
     return this.parts.router;
   }
 
-  get keptTtl(): StartedWrite | undefined {
-    if (this.#keptTtl?.state === 'ended') this.#keptTtl = this.all().findLast(keepsTtl);
+  get key(): Key {
+    return this.hash >= 0 ? this.id : Buffer.from(this.id, 'latin1');
+  }
+
+  get keptTtl(): Place | undefined {
+    if (this.#keptTtl?.position === 0) this.#keptTtl = this.all().findLast(keepsTtl);
     return this.#keptTtl;
   }
 
   /** The sequence of the earliest call that has started or waits. */
   get earliest(): number {
-    return this.first?.sequence ?? this.#nextWaiter()?.sequence ?? Number.POSITIVE_INFINITY;
-  }
-
-  /** The calls wait for this client's own work, and not for the cluster. */
-  get isOwnWork(): boolean {
-    return this.first === undefined ? this.#nextWaiter()?.state === 'encoding' : isPacedHere(this.first);
+    return this.first?.sequence ?? this.#nextWaiting()?.sequence ?? Number.POSITIVE_INFINITY;
   }
 
   /** Sends a request unless it must wait. @throws HengeError as RequestRouter.issue does */
   trySend(draft: Draft, sequence: number): Promise<unknown> | undefined {
-    if (this.#waiters !== undefined || (this.last !== undefined && !this.#mayPipeline(draft))) return undefined;
-    return draft.opcode === Opcode.GET ? this.#read(draft, this.#aheadOf(draft)) : this.#write(draft, sequence);
+    if (this.#waiting !== undefined || !this.#mayStart(draft)) return undefined;
+    if (draft.opcode === Opcode.GET && this.last === undefined) return this.router.issue(draft);
+    const place = new Place(this, signatureOf(draft), sequence, draft.deadlineMs);
+    if (draft.opcode !== Opcode.GET) return this.#issueWrite(place, draft);
+    this.#beginWait(place);
+    draft.flags = flagsForLeader(draft.flags);
+    draft.mayHedge = false;
+    return new ReadBehind(this, place, draft.decoder, (begun) => this.router.issue(draft, begun)).pipeline();
   }
 
-  enqueue(waiter: Waiter, prepared: Promise<void> | undefined): void {
-    this.#waiters ??= new Fifo();
-    this.#waiters.push(waiter);
-    if (waiter.draft.opcode !== Opcode.GET) this.#note(waiter.draft, waiter);
-    else {
-      waiter.ahead = this.#aheadOf(waiter.draft);
-      this.#lookAt(waiter as WaitingRead, this.router.now);
-    }
-    const ready = (): void => {
-      waiter.sinceMs = this.router.now;
-      const isFirst = this.earliest === waiter.sequence;
-      if (isFirst && waiter.state === 'encoding') this.#progressAt = waiter.sinceMs;
-      else if (isFirst) this.#noteStamping(waiter);
-      waiter.state = 'ready';
-    };
-    void prepared?.then(ready, (error) => fail(waiter, error)).then(() => this.changed());
+  /** Takes a call that must wait. */
+  enqueue(place: Place): void {
+    this.#waiting ??= new Fifo();
+    this.#waiting.push(place);
+    this.#beginWait(place);
+    this.#holdBehindClear(place);
+    if (place.request.pacing === undefined) this.#lastSingle = place;
+    if (place.opcode === Opcode.GET) this.#lookAt(place, this.router.now);
+    else this.#noteWrite(place);
+    this.#prepare(place);
     this.changed();
   }
 
-  override add(signature: number, sequence: number): StartedWrite {
-    const write = super.add(signature, sequence);
-    this.#note(write, write);
+  /** Continues the calls that the clear has held. */
+  afterClear(clear: Clear): void {
+    for (const place of this.#waiting ?? []) {
+      if (place.clear !== clear || place.state === 'ended') continue;
+      place.deadlineAt = this.deadlineOf(place);
+      this.#holdBehindClear(place);
+      this.#prepare(place);
+    }
+    this.changed();
+  }
+
+  override start(write: Place): void {
+    super.start(write);
+    this.#noteWrite(write);
     if (keepsTtl(write)) this.#keptTtl = write;
-    return write;
   }
 
   follow(sequence: number, look: () => boolean): void {
@@ -146,29 +173,73 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
     this.changed();
   }
 
-  /** Resolves when the calls before this sequence have ended. @throws HengeError at the call's deadline */
-  reached(sequence: number, call: Timed): Promise<void> {
-    return new Promise((resolve, reject) =>
-      this.follow(sequence - 1, () => {
-        if (sequence <= this.earliest) resolve();
-        else if (!this.isOwnWork && this.router.isOverdue(this.deadlineOf(call))) reject(this.lateError(call.draft));
-        else return false;
-        return true;
-      }),
-    );
+  /** The reason why the call waits. Without a call: why the queue's first one has not ended. */
+  holdOf(place?: Place): Hold {
+    if (place?.clear !== undefined) return HOLDS.clear;
+    const { first } = this;
+    const next = this.#nextWaiting();
+    const inWindow = next && this.#inWindowBefore(next);
+    if (first === undefined && next?.state === 'compressing') return HOLDS.compression;
+    if (first?.isUpload) return HOLDS.upload;
+    if (isPacedItem(first === undefined ? inWindow : first.call)) return HOLDS.list;
+    if (first?.call?.is(Mark.AWAITS_COPIES)) return HOLDS.absentCopies;
+    if (this.router.isInDoubt(this.key)) return HOLDS.lostLeader;
+    if (place !== undefined && !isOrdinaryRead(place) && levelOf(place) >= this.#notReadyLevel) return HOLDS.notReady;
+    if (inWindow !== undefined) return HOLDS.noRoom;
+    return first === undefined && next?.state === 'stamping' ? HOLDS.stamp : HOLDS.earlierWrite;
+  }
+
+  /** The deadline counts from the end of this client's own work on the key. */
+  deadlineOf({ deadlineAt, deadlineMs, clear, call }: Timed): number {
+    this.#noteStamping();
+    // A bulk call without a deadline of its own lasts as long as there is progress.
+    const clearedAt = call?.pacing?.bulk?.renewsDeadlines ? (clear?.progressAt ?? 0) : 0;
+    return Math.max(deadlineAt, Math.max(this.#progressAt, clearedAt) + deadlineMs);
+  }
+
+  /** Only the steady time of a stamp counts for the calls behind it, and not what a slow event loop adds. */
+  #noteStamping(): void {
+    const next = this.first === undefined ? this.#nextWaiting() : undefined;
+    if (next?.state !== 'stamping') return;
+    const nowMs = this.router.now;
+    this.#progressAt = Math.max(this.#progressAt, nowMs - (this.router.steadyAt(nowMs) - next.steadySinceMs));
+  }
+
+  /** The deadline for a request that is sent now. @throws HengeError if a response could not come within it */
+  timeLeftFor(place: Place): Pick<Draft, 'deadlineMs' | 'marks'> {
+    const { router } = this;
+    const msLeft = Math.ceil(router.msLeft(this.deadlineOf(place)));
+    const isShortened = 2 * msLeft < place.deadlineMs;
+    if (isShortened && msLeft <= router.roundTripMsOf(this.key)) throw this.lateError(place);
+    return { deadlineMs: Math.min(msLeft, place.deadlineMs), marks: isShortened ? Mark.SHORTENED : 0 };
+  }
+
+  lateError(place: Place): Error {
+    // The frame of a read that was sent may hold another request by now.
+    const error = lateError(this.holdOf(place), levelOf(place));
+    return requestError(error, { opcode: place.opcode, key: this.key }, undefined);
   }
 
   /** Whether a later write would not need the key's absent copies. */
-  hasIndependentWriteBehind(write: StartedWrite): boolean {
+  hasIndependentWriteBehind(write: Place): boolean {
     for (let later = write.next; later !== undefined; later = later.next) if (!needsCopies(later)) return true;
-    for (const { draft, state } of this.#waiters ?? [])
-      if (state !== 'gone' && draft.opcode !== Opcode.GET && !needsCopies(draft)) return true;
+    for (const place of this.#waiting ?? []) if (place.state !== 'ended' && isIndependentWrite(place)) return true;
     return false;
+  }
+
+  /** All open writes before this sequence are uploads. */
+  uploadsEnd(): number {
+    if (!this.first?.isUpload) return 0;
+    for (const place of this.#waiting ?? []) {
+      const isWrite = place.state !== 'ended' && place.opcode !== Opcode.GET;
+      if (isWrite && place.steps?.madeAs === undefined && !this.#isUpload(place)) return place.sequence;
+    }
+    return Number.POSITIVE_INFINITY;
   }
 
   /** Leaves the table if nothing is left. */
   release(): void {
-    if ((this.first ?? this.#waiters ?? this.#followers) === undefined && this.streams === 0)
+    if ((this.first ?? this.#waiting ?? this.#followers) === undefined && this.streams === 0)
       this.parts.table.delete(this);
   }
 
@@ -177,36 +248,31 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
     const { router } = this;
     const nowMs = router.now;
     if (nowMs < this.#sweepAt) return;
-    this.#sweepAt = nowMs + ((this.#waiters?.length ?? 0) + (this.#followers?.length ?? 0)) / SWEPT_PER_MS_MAX;
-    for (const { state, call } of this.parked > 0 ? this.all() : []) {
-      if (state === 'parked' && call && router.isOverdue(call.deadlineAt)) call.fail(this.lateError(call));
+    this.#sweepAt = nowMs + ((this.#waiting?.length ?? 0) + (this.#followers?.length ?? 0)) / SWEPT_PER_MS_MAX;
+    for (const write of this.parked > 0 ? this.all() : []) {
+      if (write.state === 'parked' && router.isOverdue(write.request.deadlineAt))
+        write.request.fail(lateError(this.holdOf(write), levelOf(write)));
     }
-    const { isOwnWork } = this;
-    for (const waiter of [...(this.#waiters ?? [])]) {
-      const { draft, state } = waiter;
-      if (state !== 'ready' && state !== 'coalesced') continue;
-      if (draft.opcode === Opcode.GET) this.#lookAt(waiter as WaitingRead, nowMs);
-      else if (!isOwnWork && router.isOverdue(this.deadlineOf(waiter)))
-        fail(waiter, state === 'ready' ? this.lateError(draft) : noResponseError(draft));
+    for (const place of [...(this.#waiting ?? [])]) {
+      if (place.state !== 'ready' && place.state !== 'coalesced' && place.state !== 'unprepared') continue;
+      if (place.opcode === Opcode.GET && place.state === 'ready') this.#lookAt(place, nowMs);
+      else if (this.#isOverdue(place)) this.#expire(place);
     }
     this.#releaseFollowers(Number.POSITIVE_INFINITY);
     this.#advance();
   }
 
-  protected requeue(writes: readonly StartedWrite[]): void {
-    const later = this.#waiters ?? [];
-    this.#waiters = new Fifo();
-    for (const waiter of writes.map(waiterOf)) {
-      this.#waiters.push(waiter);
-      this.#note(waiter.draft, waiter);
-    }
-    for (const waiter of later) this.#waiters.push(waiter);
+  protected requeue(writes: readonly Place[]): void {
+    const later = this.#waiting ?? [];
+    this.#waiting = new Fifo();
+    for (const write of writes) write.waitAgain();
+    for (const place of [...writes, ...later]) this.#waiting.push(place);
     this.changed();
   }
 
   /** Further requests go out in a microtask, when the connection has finished with its responses. */
-  protected changed(ended?: StartedWrite, error?: Error): void {
-    if (this.#waiters === undefined && this.#followers === undefined && this.parked === 0) {
+  protected changed(ended?: Place, error?: Error): void {
+    if (this.#waiting === undefined && this.#followers === undefined && this.parked === 0) {
       this.release();
       return;
     }
@@ -216,23 +282,96 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
     void NOW.then(() => this.#advance());
   }
 
-  #noteEnd(write: StartedWrite, error: Error | undefined): void {
-    this.#failure = error instanceof HengeError && error.retryable ? error.code : undefined;
-    if (this.#failure === undefined && isPacedHere(write)) this.#progressAt = this.router.now;
+  #beginWait(place: Place): void {
+    const nowMs = this.router.now;
+    place.deadlineAt = nowMs + place.deadlineMs;
+    place.steadySinceMs = this.router.steadyAt(nowMs);
+    if (place.opcode === Opcode.GET) place.ahead = this.#aheadOf(place);
+  }
+
+  #noteWrite(write: Place): void {
+    const { sequence, opcode } = write;
+    this.writtenBy = Math.max(this.writtenBy, sequence);
+    if (opcode === Opcode.TOUCH) return;
+    this.#changedBy = Math.max(this.#changedBy, sequence);
+    if (opcode !== Opcode.DELETE) this.#createdBy = Math.max(this.#createdBy, sequence);
+    else if (isBlind(write) && sequence >= (this.#lastDelete?.sequence ?? 0)) this.#lastDelete = write;
+  }
+
+  #aheadOf(read: RequestKind): Ahead {
+    const last = this.#lastDelete;
+    const deletedBy = last === undefined || last.state === 'ended' ? NO_WRITE : last.sequence;
+    return { writtenBy: seesTouches(read) ? this.writtenBy : this.#changedBy, deletedBy, createdBy: this.#createdBy };
+  }
+
+  #noteEnd(write: Place, error: Error | undefined): void {
+    const code = error instanceof HengeError && error.retryable ? error.code : undefined;
+    const isNotReady = code === 'NOT_READY' || code === 'NOT_ENOUGH_REPLICAS';
+    this.#notReadyLevel = isNotReady ? Math.min(levelOf(write), 1) : Number.POSITIVE_INFINITY;
+    if (code === undefined && (write.isUpload || isPacedItem(write.call))) this.#progressAt = this.router.now;
+  }
+
+  #holdBehindClear(place: Place): void {
+    const clear = clearBefore(this.parts.clears, this.id, place.sequence);
+    place.clear = clear;
+    if (clear === undefined) return;
+    clear.queues.add(this);
+    clear.holdsOrderedCall ||= !isOrdinaryRead(place);
+  }
+
+  /** Begins to complete a set's value, side by side with earlier calls. A stamp must be younger than earlier clears. */
+  #prepare(place: Place): void {
+    if (place.clear !== undefined || place.state !== 'unprepared') return;
+    this.#complete(place, place.draft as Draft)
+      .catch((error) => place.reject(error))
+      .then(() => this.changed());
+  }
+
+  async #complete(place: Place, draft: Draft): Promise<void> {
+    const { router, encoder, writer } = this.parts;
+    place.state = 'stamping';
+    place.steadySinceMs = router.steadyAt(router.now);
+    if (place.steps?.prepare !== undefined) await place.steps.prepare();
+    this.#noteStamping();
+    if (encoder?.tryEncode(draft) === false) {
+      place.state = 'compressing';
+      await encoder.encodeLater(draft);
+      if (this.earliest === place.sequence) this.#progressAt = router.now;
+    }
+    place.deadlineMs = draft.deadlineMs;
+    place.deadlineAt = router.now + draft.deadlineMs;
+    if (!writer.isUpload(draft)) this.#frame(place, draft);
+    place.state = 'ready';
+  }
+
+  /** @throws HengeError VALUE_TOO_LARGE */
+  #frame(place: Place, draft: Draft): void {
+    this.parts.writer.prepare(draft);
+    place.request.takeFrame(this.router.frameOf(draft));
+    place.draft = undefined;
+  }
+
+  #isOverdue(place: Place): boolean {
+    return this.router.isOverdue(this.deadlineOf(place)) && !stopsDeadlines(this.holdOf(place));
+  }
+
+  #expire(place: Place): void {
+    const call = place.request;
+    place.reject(place.state === 'coalesced' ? call.explain(deadlineError(call, false)) : this.lateError(place));
   }
 
   #advance(): void {
     this.#isDue = false;
     this.resendParked();
     this.#releaseFollowers();
-    for (let next = this.#nextWaiter(); next?.state === 'ready'; next = this.#nextWaiter()) {
-      if (this.last !== undefined && (this.#runsAlone(next) || !this.#mayPipeline(next.draft))) break;
+    for (let next = this.#nextWaiting(); next?.state === 'ready'; next = this.#nextWaiting()) {
+      const mayStart = next.clear === undefined && this.#mayStart(next);
+      if (!mayStart || (this.last !== undefined && this.#runsAlone(next))) break;
       this.#start(next);
     }
     this.#releaseFollowers();
-    const awaited = this.#waiters && this.#waiters.last?.draft.bulk === undefined ? this.last?.call : undefined;
-    awaited?.pipeline?.window.expedite(awaited);
-    if (this.#waiters ?? this.#followers ?? this.parked > 0) {
+    this.#hurry();
+    if (this.#waiting ?? this.#followers ?? this.parked > 0) {
       this.parts.watched.add(this);
       this.router.watchDeadlines();
     } else {
@@ -241,10 +380,10 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
     }
   }
 
-  #nextWaiter(): Waiter | undefined {
-    while (this.#waiters?.first?.state === 'gone') this.#waiters.shift();
-    if (this.#waiters?.first === undefined) this.#waiters = undefined;
-    return this.#waiters?.first;
+  #nextWaiting(): Place | undefined {
+    while (this.#waiting?.first?.state === 'ended') this.#waiting.shift();
+    if (this.#waiting?.first === undefined) this.#waiting = this.#lastSingle = undefined;
+    return this.#waiting?.first;
   }
 
   /** Looks at those whose writes have ended, or at all. */
@@ -253,119 +392,138 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
     this.#followers = left?.length ? left : undefined;
   }
 
-  #note(kind: WriteKind, write: StartedWrite | Waiter): void {
-    const { sequence } = write;
-    const { opcode } = kind;
-    this.writtenBy = Math.max(this.writtenBy, sequence);
-    if (opcode !== Opcode.TOUCH) this.#changedBy = Math.max(this.#changedBy, sequence);
-    if (opcode === Opcode.DELETE && isBlind(kind) && sequence >= (this.#lastDelete?.sequence ?? 0))
-      this.#lastDelete = write;
+  /** The key's request that waits for room, and that this one must not overtake. Reads may overtake each other. */
+  #inWindowBefore({ opcode }: RequestKind): Call | undefined {
+    const write = this.last?.call;
+    if (write?.pacing?.isWaiting) return write;
+    return opcode === Opcode.GET ? undefined : this.router.waitingReads.lastOf(this.key);
   }
 
-  #aheadOf(read: Draft): Ahead {
-    const last = this.#lastDelete;
-    const deletedBy = last === undefined || last.state === 'ended' || last.state === 'gone' ? NO_WRITE : last.sequence;
-    return { writtenBy: seesTouches(read) ? this.writtenBy : this.#changedBy, deletedBy };
+  /** Tells the request that holds the queue from outside that others wait for it. */
+  #hurry(): void {
+    const next = this.#nextWaiting();
+    const { first } = this;
+    if (next === undefined) return;
+    // A pause may last long, and a write that needs no absent copies need not wait for it.
+    const awaitsCopies = first?.state === 'returned' && first.request.is(Mark.AWAITS_COPIES);
+    if (awaitsCopies && isIndependentWrite(this.#waiting?.last as Place))
+      first.request.fail(errorOf(Status.NOT_READY, '', first.request));
+    const holder = this.#inWindowBefore(next);
+    if (holder === undefined) return;
+    const behind = this.#lastSingle?.state === 'ready' ? [next, this.#lastSingle] : [next];
+    holder.pipeline?.window.holds(holder, behind, (isSent) => (isSent ? this.#takeTurn(holder) : this.changed()));
   }
 
-  /** All open writes before this sequence are uploads. */
-  uploadsEnd(): number {
-    if (!this.first?.isUpload) return 0;
-    for (const { draft, state, steps, sequence } of this.#waiters ?? []) {
-      const isWrite = state !== 'gone' && draft.opcode !== Opcode.GET;
-      if (isWrite && steps?.madeAs === undefined && !this.parts.writer.isUpload(draft)) return sequence;
-    }
-    return Number.POSITIVE_INFINITY;
+  /** The key has had its turn in the window. Its calls follow at once, or else a hot key would get one in each round. */
+  #takeTurn(sent: Call): void {
+    if (!sent.is(Mark.HAS_TURN)) this.#turnUpTo = this.#waiting?.last?.sequence ?? NO_WRITE;
+    if (isPacedItem(sent)) this.#progressAt = this.router.now;
+    this.#advance();
   }
 
-  #runsAlone({ steps, draft }: Waiter): boolean {
-    if (isTake(draft)) return !this.#mayTakeAtOnce(draft);
-    return steps?.madeAs !== undefined || this.parts.writer.isUpload(draft);
+  #isUpload({ draft }: Place): boolean {
+    return draft !== undefined && this.parts.writer.isUpload(draft);
+  }
+
+  #runsAlone(place: Place): boolean {
+    if (isTake(place)) return !this.#mayTakeAtOnce();
+    return place.steps?.madeAs !== undefined || this.#isUpload(place);
   }
 
   /**
    * A take that is alone on its key reads first, so replicas can serve a miss, and an undecodable value stays.
    * With linked regions, a miss must cross too.
    */
-  #mayTakeAtOnce({ key }: Draft): boolean {
+  #mayTakeAtOnce(): boolean {
     const { router } = this;
-    const isBusy = this.count + (this.#waiters?.length ?? 0) > 1;
-    return isBusy && this.window > 1 && router.keepsOrder(key) && router.topology?.sharing?.isLinked !== true;
+    const isBusy = this.count + (this.#waiting?.length ?? 0) > 1;
+    return isBusy && this.window > 1 && router.keepsOrder(this.key) && router.topology?.sharing?.isLinked !== true;
   }
 
-  #windowFor({ opcode }: Draft): number {
+  #windowFor({ opcode }: RequestKind): number {
     return opcode === Opcode.APPEND ? Math.min(this.window, APPENDS_WINDOW) : this.window;
   }
 
-  #mayPipeline(draft: Draft): boolean {
+  /** Whether the request can go now: alone, or pipelined behind the started writes. */
+  #mayStart(request: Candidate): boolean {
     const { last } = this;
+    if (this.#inWindowBefore(request) !== undefined) return false;
     if (last === undefined) return true;
     if (this.isClosed || (last.state !== 'sent' && last.state !== 'applied')) return false;
-    if (!this.router.isOnRoute(last.call as Call, draft.key)) return false;
-    return draft.opcode === Opcode.GET || this.admits(draft, last, this.#windowFor(draft));
+    if (!this.router.isOnRoute(last.request, this.key)) return false;
+    return request.opcode === Opcode.GET || this.admits(request, last, this.#windowFor(request));
   }
 
-  #start(waiter: Waiter): void {
+  #start(place: Place): void {
     try {
-      if (waiter.signal?.aborted) throw abortError(waiter.signal);
-      if (waiter.draft.opcode === Opcode.GET) this.#startRead(waiter as WaitingRead);
-      else this.#startWrite(waiter);
+      if (place.signal?.aborted) throw abortError(place.signal);
+      if (place.opcode !== Opcode.GET) this.#startWrite(place);
+      else this.#startRead(place, (read) => (this.last === undefined ? read.take('ask') : read.pipeline()));
     } catch (error) {
-      fail(waiter, error as Error);
+      place.reject(error as Error);
     }
-  }
-
-  #startRead(read: WaitingRead): void {
-    const { held } = read;
-    read.state = 'gone';
-    // It leaves this queue here, so a later clear would overtake it in its bulk call's window.
-    read.draft.bulk = undefined;
-    const result = (async () => this.#read(this.shorten(read), read.ahead))();
-    read.resolve(held === undefined ? result : held.endWith(result));
   }
 
   /** Serves a read before its turn, if it need not wait for that. */
-  #lookAt(read: WaitingRead, nowMs: number): void {
-    if (nextStepOf(read, this, nowMs) === 'wait') return;
-    read.held ??= new HeldRead(this, read);
-    const result = read.held.result();
-    if (result === undefined) return;
-    read.state = 'gone';
-    read.resolve(result);
+  #lookAt(place: Place, nowMs: number): void {
+    const step = nextStepOf(place, this, nowMs);
+    if (step !== 'wait') this.#startRead(place, (read) => read.take(step));
   }
 
-  #startWrite(waiter: Waiter): void {
-    const { draft, steps, sequence } = waiter;
-    const runsAlone = this.#runsAlone(waiter);
-    const run = this.last === undefined ? this.#runFrom(draft, runsAlone) : undefined;
-    waiter.state = 'gone';
-    this.shorten(waiter);
-    if (this.overwrittenBy > (steps?.madeAs ?? Infinity) && isBlind(draft)) waiter.resolve(undefined);
-    else if (run !== undefined || runsAlone) this.#startAlone(waiter, run);
-    else waiter.resolve(this.#write(draft, sequence, isTake(draft) ? steps : undefined));
+  #startRead(place: Place, serve: (read: ReadBehind) => Promise<unknown>): void {
+    const call = place.request;
+    // Its bulk call has gone on, so a later clear would overtake it in that call's window.
+    if (this.parts.watched.has(this)) call.pacing = undefined;
+    call.flags = flagsForLeader(call.flags);
+    place.state = 'ended';
+    call.chain(async (response) => {
+      const send = (begun: Begun): Promise<unknown> => {
+        this.#setDeadline(place);
+        this.router.send(call, begun);
+        return response;
+      };
+      return serve(new ReadBehind(this, place, call.decoder, send));
+    });
+  }
+
+  /** @throws HengeError if it is too late */
+  #setDeadline(place: Place): number {
+    const { deadlineMs, marks } = this.timeLeftFor(place);
+    place.request.deadlineAt = this.router.now + deadlineMs;
+    place.request.marks |= marks | (place.sequence <= this.#turnUpTo ? Mark.HAS_TURN : 0);
+    return deadlineMs;
+  }
+
+  #startWrite(place: Place): void {
+    const runsAlone = this.#runsAlone(place);
+    if (place.draft !== undefined && !this.#isUpload(place)) this.#frame(place, place.draft);
+    const run = this.last === undefined ? this.#runFrom(place, runsAlone) : undefined;
+    const deadlineMs = this.#setDeadline(place);
+    if (this.overwrittenBy > (place.steps?.madeAs ?? Infinity) && isBlind(place)) {
+      place.resolve(undefined);
+      return;
+    }
+    this.#waiting?.shift();
+    if (run !== undefined || runsAlone) this.#startAlone(place, run, deadlineMs);
+    else this.#sendWrite(place);
   }
 
   /** The waiting writes that one request can stand for, if they are more than could be pipelined. */
-  #runFrom(first: Draft, runsAlone: boolean): Run | undefined {
+  #runFrom(first: Place, runsAlone: boolean): Run | undefined {
     const { router } = this;
-    const pipelined = runsAlone || !router.keepsOrder(first.key) ? 1 : this.#windowFor(first);
+    const pipelined = runsAlone || !router.keepsOrder(this.key) ? 1 : this.#windowFor(first);
     if (pipelined === WINDOW_MAX) return undefined;
-    const run = runOf(this.#waiters as Fifo<Waiter>, router.now, router.valueBytesMax ?? 0);
-    return run !== undefined && run.waiters.length > pipelined ? run : undefined;
+    const run = runOf(this.#waiting as Fifo<Place>, router.now);
+    return run !== undefined && run.places.length > pipelined ? run : undefined;
   }
 
-  #read(draft: Draft, ahead: Ahead): Promise<unknown> {
-    return this.last === undefined ? this.router.issue(draft) : pipelineRead(this, draft, ahead);
+  #startInOrder(write: Place): void {
+    this.start(write);
+    write.needsOrder ||= isTake(write) || (write.validWrapper !== 0 && this.router.keepsOrder(this.key));
   }
 
-  #write(draft: Draft, sequence: number, take?: Steps): Promise<unknown> {
-    const write = this.add(signatureOf(draft), sequence);
-    if (take !== undefined) {
-      write.steps = take;
-      draft.flags |= RequestFlag.TAKE;
-      take.onSent?.();
-    }
-    write.needsOrder ||= take !== undefined || (write.validWrapper !== 0 && this.router.keepsOrder(draft.key));
+  #issueWrite(write: Place, draft: Draft): Promise<unknown> {
+    this.#startInOrder(write);
     draft.tracker = write;
     try {
       const result = this.parts.writer.issue(draft);
@@ -380,64 +538,47 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
     }
   }
 
+  #sendWrite(write: Place): void {
+    const call = write.request;
+    this.#startInOrder(write);
+    write.attach(call);
+    if (isTake(write)) {
+      call.flags |= RequestFlag.TAKE;
+      write.steps?.onSent?.();
+    }
+    this.parts.writer.send(call);
+  }
+
   /** Starts a write behind which nothing is pipelined. */
-  #startAlone({ draft, steps, sequence, resolve }: Waiter, run: Run | undefined): void {
+  #startAlone(write: Place, run: Run | undefined, deadlineMs: number): void {
     const { writer } = this.parts;
-    const write = this.add(signatureOf(draft), sequence);
-    write.isUpload = writer.isUpload(draft);
-    write.madeAs = steps?.madeAs ?? run?.waiters.findLast((waiter) => isBlind(waiter.draft))?.sequence ?? sequence;
-    const issue = async (one: Draft): Promise<unknown> =>
-      steps?.run?.(one.deadlineMs) ?? (write.isUpload ? writer.upload(one) : writer.issue(one));
-    const result = run === undefined ? issue(draft) : issueRun(run, issue);
-    write.endWith(result);
-    resolve(result);
-  }
-
-  deadlineOf({ sinceMs, draft }: Timed): number {
-    const next = this.first === undefined ? this.#nextWaiter() : undefined;
-    if (next?.state === 'preparing') this.#noteStamping(next);
-    return Math.max(sinceMs, this.#progressAt) + draft.deadlineMs;
-  }
-
-  /** Only the steady time of a stamp counts for the calls behind it. */
-  #noteStamping({ steadySinceMs }: Waiter): void {
-    const nowMs = this.router.now;
-    this.#progressAt = Math.max(this.#progressAt, nowMs - (this.router.steadyAt(nowMs) - steadySinceMs));
-  }
-
-  /** Gives the draft the time that is left. @throws HengeError if a response could not come within it */
-  shorten(waiter: Pick<Waiter, 'draft' | 'sinceMs'>): Draft {
-    const { router } = this.parts;
-    const { draft } = waiter;
-    const msLeft = Math.ceil(router.msLeft(this.deadlineOf(waiter)));
-    const isShortened = 2 * msLeft < draft.deadlineMs;
-    if (isShortened) draft.marks |= Mark.SHORTENED;
-    if (isShortened && msLeft <= router.roundTripMsOf(draft.key)) throw this.lateError(draft);
-    draft.deadlineMs = Math.min(msLeft, draft.deadlineMs);
-    return draft;
-  }
-
-  lateError(request: Pick<Draft, 'opcode' | 'key'>): Error {
-    const isUnreachable = request.key.length > 0 && this.router.isInDoubt(request.key);
-    return lateError(request, isUnreachable ? 'UNREACHABLE' : SHARED_FAILURES.find((code) => code === this.#failure));
+    const { request: call, draft, steps, sequence } = write;
+    this.start(write);
+    write.isUpload = draft !== undefined;
+    write.madeAs = steps?.madeAs ?? run?.places.findLast(isBlind)?.sequence ?? sequence;
+    call.chain((response) => {
+      const timed = (one: Draft): Draft => Object.assign(one, { deadlineMs, marks: call.marks });
+      const issueOwn = async (): Promise<unknown> => {
+        if (steps?.run !== undefined) return steps.run(deadlineMs);
+        if (draft !== undefined) return writer.upload(timed(draft));
+        writer.send(call);
+        return response;
+      };
+      const result = run === undefined ? issueOwn() : issueRun(run, issueOwn, async (one) => writer.issue(timed(one)));
+      write.endWith(result);
+      return result;
+    });
   }
 }
 
-/** Whether the write lasts as long as this client needs to send it, rather than until a fixed deadline. */
-const isPacedHere = ({ isUpload, call }: StartedWrite): boolean =>
-  isUpload || (call?.pacing?.bulk !== undefined && call.attempts === 0 && call.pacing.wasPaced);
+/** Whether the request lasts as long as its bulk call needs to send it, rather than until a fixed deadline. */
+const isPacedItem = (call: Call | undefined): boolean =>
+  call?.pacing?.bulk !== undefined && call.attempts === 0 && call.pacing.wasPaced;
 
-const keepsTtl = ({ opcode, flags }: WriteKind): boolean =>
+const isIndependentWrite = (place: Place): boolean => place.opcode !== Opcode.GET && !needsCopies(place);
+
+const keepsTtl = ({ opcode, flags }: RequestKind): boolean =>
   opcode === Opcode.SET && (flags & RequestFlag.KEEP_TTL) !== 0;
 
-/** Makes a write that did not run a waiting call again. */
-function waiterOf({ call: sent, flags, sequence, steps }: StartedWrite): Waiter {
-  const call = sent as Call;
-  const draft = Object.assign(draftOf(call), { flags, decoder: call.decoder });
-  const value = draft.value as Buffer;
-  if (draft.opcode !== Opcode.SET && draft.opcode !== Opcode.APPEND && value.length === 0) draft.value = undefined;
-  else if (draft.opcode === Opcode.SET && draft.encoding === Encoding.INTEGER)
-    draft.value = decodeInteger(value, 0, value.length);
-  const times = { sinceMs: call.sentAt, steadySinceMs: call.batchedAt };
-  return { draft, sequence, signal: undefined, steps, ...times, state: 'ready', ...call.giveUpCaller() };
-}
+/** 0: the leader alone serves the call. */
+const levelOf = (place: Place): number => (isOrdinaryRead(place) ? 0 : place.flags & RequestFlag.LEVEL_MASK);

@@ -1,7 +1,8 @@
 /**
  * Keeps one client's calls on a key in the order in which they were made. Every request of a public method passes here.
  *
- *   draft ──▶ behind a clear? ──▶ stamp, compression ──▶ the key's queue (key-queue.ts) ──▶ writer ──▶ request router
+ *   draft ──▶ does something hold its key? ── no ──▶ writer ──▶ request router
+ *                 └ yes ──▶ the key's queue (key-queue.ts) ──┘
  *
  * Calls are numbered. A key has a queue only while calls meet on it (sole-writes.ts). A `clear` waits for the
  * queues of its keys (clears.ts).
@@ -11,23 +12,20 @@ import { Opcode } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import type { Bulk } from '../calls/call.js';
-import { copyOfDraft, type Draft } from '../calls/request.js';
+import { copyOfDraft, type Draft, heldBytesOf } from '../calls/request.js';
+import { requestError } from '../calls/request-error.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import { BulkList, type Listed } from './bulk-list.js';
-import { Clear } from './clears.js';
-import { KeyQueue, type Writer } from './key-queue.js';
+import { Clear, clearBefore } from './clears.js';
+import { HOLDS, lateError, stopsDeadlines } from './holds.js';
+import { type Encoder, KeyQueue, type Writer } from './key-queue.js';
 import { groupOf, idOf, KeyTable } from './key-table.js';
+import { Place, type Steps, signatureOf } from './place.js';
 import { SoleWrites } from './sole-writes.js';
 import { UnsentItems } from './unsent-items.js';
-import { heldBytesOf, lateError, type Steps, type Timed, type Waiter } from './waiter.js';
 
-/** Changes the value of a draft. */
-export interface Encoder {
-  /** False: the draft is unchanged, because that would take too long. */
-  tryEncode(draft: Draft): boolean;
-  /** For a draft that `tryEncode` has left. Never rejects. */
-  encodeLater(draft: Draft): Promise<void>;
-}
+/** A clear or a scan, whose key is a prefix. */
+type PrefixCall = Pick<Draft, 'opcode' | 'key' | 'deadlineMs'>;
 
 /** Writes fail with QUEUE_FULL while so many times `unsentBytesMax` wait. */
 const WAITING_FACTOR = 4;
@@ -55,7 +53,7 @@ export class KeyQueues {
     private readonly unsentBytesMax: number,
   ) {
     this.#table = new KeyTable<KeyQueue>((id, hash) => new KeyQueue(parts, id, hash));
-    const parts = { router, writer, table: this.#table, watched: this.#watched };
+    const parts = { router, writer, encoder, table: this.#table, clears: this.#clears, watched: this.#watched };
     this.#sole = new SoleWrites(this.#table);
     router.onSweep = () => this.#sweep();
   }
@@ -82,13 +80,13 @@ export class KeyQueues {
     const isEncoded = isRead || (steps === undefined && (this.encoder === undefined || this.encoder.tryEncode(draft)));
     if (isEncoded && (isRead || !this.writer.isUpload(draft))) {
       if (draft.isUnordered) return isRead ? this.router.issue(draft) : this.writer.issue(draft);
-      if (this.#clears.length === 0 || this.#clearOf(draft.key, sequence) === undefined) {
+      if (this.#clearOf(draft.key, sequence) === undefined) {
         const isFree = isRead && this.#table.size + this.#sole.count === 0;
         const result = isFree ? this.router.issue(draft) : this.#trySend(draft, sequence);
         if (result !== undefined) return result;
       }
     }
-    return this.#hold({ draft: steps?.prepare ? draft : copyOfDraft(draft), sequence, signal, steps }, isEncoded);
+    return this.#hold(draft, { sequence, signal, steps, isEncoded });
   }
 
   /** Whether an earlier call may still change the key, so that no value in this process may serve a read. */
@@ -125,7 +123,7 @@ export class KeyQueues {
   }
 
   /** Runs a clear of the keys that begin with `draft.key`. It may call `applied` before it ends. */
-  async clear<T>(draft: Timed['draft'], run: (applied: () => void, msLeft: number) => Promise<T>): Promise<T> {
+  async clear<T>(draft: PrefixCall, run: (applied: () => void, msLeft: number) => Promise<T>): Promise<T> {
     const lists = this.#listsUnder(draft.key);
     // Clears commute, unless a call lies between them.
     const awaitsClears = lists.length > 0 || this.#clears.some(({ holdsOrderedCall }) => holdsOrderedCall);
@@ -136,7 +134,7 @@ export class KeyQueues {
     try {
       await earlier;
       const msLeft = Math.ceil(this.router.msLeft(clear.progressAt + draft.deadlineMs));
-      if (msLeft <= 0) throw lateError(draft);
+      if (msLeft <= 0) throw requestError(lateError(HOLDS.earlierWrite), draft, undefined);
       clear.begin();
       const result = await run(() => this.#lift(clear, true), msLeft);
       this.#lift(clear, true);
@@ -147,16 +145,29 @@ export class KeyQueues {
   }
 
   /** Waits for the earlier writes of the keys that begin with `draft.key`. @throws HengeError */
-  async afterEarlier(draft: Timed['draft'], lists = this.#listsUnder(draft.key), awaitsClears = true): Promise<void> {
+  async afterEarlier(draft: PrefixCall, lists = this.#listsUnder(draft.key), awaitsClears = true): Promise<void> {
     const sequence = ++this.#calls;
     const calledAt = this.router.now;
     await Promise.all([awaitsClears && this.afterClears(draft.key), ...lists.map((list) => list.ended())]);
-    const sinceMs = lists.length > 0 ? this.router.now : calledAt;
-    await Promise.all(
-      this.#queuesUnder(idOf(draft.key))
-        .filter((queue) => queue.earliest < sequence)
-        .sort((a, b) => (a.id < b.id ? -1 : 1))
-        .map((queue) => queue.reached(sequence, { draft, sinceMs })),
+    const deadlineAt = (lists.length > 0 ? this.router.now : calledAt) + draft.deadlineMs;
+    const queues = this.#queuesUnder(idOf(draft.key)).sort((a, b) => (a.id < b.id ? -1 : 1));
+    await Promise.all(queues.flatMap((queue) => this.#reached(queue, sequence, { ...draft, deadlineAt }) ?? []));
+  }
+
+  /** Undefined if the key's calls before this sequence have ended. @throws HengeError at the deadline */
+  #reached(queue: KeyQueue, sequence: number, call: PrefixCall & { deadlineAt: number }): Promise<void> | undefined {
+    // A clear that is still open holds only reads, which may see later writes.
+    const before = this.#clears.find((clear) => queue.id.startsWith(clear.id) && clear.sequence < sequence)?.sequence;
+    const isReached = (): boolean => (before ?? sequence) <= queue.earliest;
+    if (isReached()) return undefined;
+    return new Promise((resolve, reject) =>
+      queue.follow((before ?? sequence) - 1, () => {
+        const hold = queue.holdOf();
+        if (isReached()) resolve();
+        else if (stopsDeadlines(hold) || !this.router.isOverdue(queue.deadlineOf(call))) return false;
+        else reject(requestError(lateError(hold), call, undefined));
+        return true;
+      }),
     );
   }
 
@@ -172,6 +183,7 @@ export class KeyQueues {
     const queue = this.#find(draft.key, group);
     if (queue !== undefined) return queue.trySend(draft, sequence);
     if (draft.opcode === Opcode.GET) return this.router.issue(draft);
+    if (this.router.waitingReads.lastOf(draft.key) !== undefined) return undefined;
     draft.tracker = this.#sole.track(draft, group);
     return this.writer.issue(draft);
   }
@@ -206,53 +218,42 @@ export class KeyQueues {
 
   /** The last clear of the key before this call. */
   #clearOf(key: Key, sequence: number): Clear | undefined {
-    return this.#clears.findLast((clear) => clear.sequence < sequence && idOf(key).startsWith(clear.id));
+    return this.#clears.length === 0 ? undefined : clearBefore(this.#clears, idOf(key), sequence);
   }
 
-  #hold(call: Pick<Waiter, 'draft' | 'sequence' | 'signal' | 'steps'>, isEncoded: boolean): Promise<unknown> {
-    const { draft, sequence, signal, steps } = call;
-    const clear = this.#clearOf(draft.key, sequence);
-    const isBehind = clear !== undefined || this.#find(draft.key) !== undefined;
-    const bytes = isBehind || this.writer.isUpload(draft) ? heldBytesOf(draft) : 0;
+  #hold(draft: Draft, call: Pick<Place, 'sequence' | 'signal' | 'steps'> & { isEncoded: boolean }): Promise<unknown> {
+    const { sequence, signal, steps, isEncoded } = call;
+    const isBehind = this.#clearOf(draft.key, sequence) !== undefined || this.#find(draft.key) !== undefined;
+    const isUpload = this.writer.isUpload(draft);
+    const bytes = isBehind || isUpload ? heldBytesOf(draft) : 0;
     if (bytes > 0 && this.#waitingBytes > WAITING_FACTOR * this.unsentBytesMax && draft.opcode !== Opcode.GET) {
       const what = `${this.#waitingBytes} bytes of large values, and of writes behind others, wait; nothing was sent`;
       throw new HengeError('QUEUE_FULL', what);
     }
-    const result = new Promise((resolve, reject) => {
-      const sinceMs = this.router.now;
-      const steadySinceMs = this.router.steadyAt(sinceMs);
-      const waiter: Waiter = {
-        draft,
-        sequence,
+    const { key, deadlineMs } = draft;
+    const signature = signatureOf(draft);
+    const isUnprepared = draft.opcode === Opcode.SET && !isEncoded;
+    // The frame gets such a value when that is final.
+    const kept = isUnprepared || isUpload ? (steps?.prepare ? draft : copyOfDraft(draft)) : undefined;
+    const framed = kept === undefined ? draft : copyOfDraft({ ...draft, value: undefined });
+    if (draft.opcode !== Opcode.GET) this.writer.prepare(framed);
+    const { call: request, result } = this.router.callOf(framed);
+    const queue = this.#queueOf(key);
+    const place = new Place(queue, signature, sequence, deadlineMs);
+    queue.enqueue(
+      Object.assign(place, {
+        call: request,
+        draft: kept,
         signal,
         steps,
-        resolve,
-        reject,
-        sinceMs,
-        steadySinceMs,
-        state: 'ready',
-      };
-      if (clear === undefined) this.#enqueue(waiter, isEncoded);
-      else clear.hold(waiter, isEncoded);
-    });
+        state: isUnprepared ? 'unprepared' : 'ready',
+      } as const),
+    );
     if (bytes === 0) return result;
     this.#waitingBytes += bytes;
     return result.finally(() => {
       this.#waitingBytes -= bytes;
     });
-  }
-
-  #enqueue(waiter: Waiter, isEncoded: boolean): void {
-    const { draft, steps } = waiter;
-    const { encoder } = this;
-    const encode = (): Promise<void> | undefined => {
-      if (isEncoded || !encoder || encoder.tryEncode(draft)) return undefined;
-      waiter.state = 'encoding';
-      return encoder.encodeLater(draft);
-    };
-    if (steps?.prepare) waiter.state = 'preparing';
-    const prepared = steps?.prepare ? steps.prepare().then(encode) : encode();
-    this.#queueOf(draft.key).enqueue(waiter, prepared);
   }
 
   #lift(clear: Clear, isApplied: boolean): void {
@@ -261,26 +262,19 @@ export class KeyQueues {
     this.router.sharedReads.reset();
     for (const queue of isApplied ? this.#queuesUnder(clear.id) : [])
       queue.overwrittenBy = Math.max(queue.overwrittenBy, clear.sequence);
-    for (const { waiter, isEncoded } of clear.release()) {
-      const earlier = this.#clearOf(waiter.draft.key, clear.sequence);
-      if (earlier === undefined) this.#enqueue(waiter, isEncoded);
-      else earlier.hold(waiter, isEncoded);
-    }
+    for (const queue of clear.queues) queue.afterClear(clear);
     for (const resolve of clear.onEnd) resolve();
   }
 
   #awaitsOwnWork({ id, sequence, lists }: Clear): boolean {
     const isAwaited = (queue: KeyQueue): boolean =>
-      queue.isOwnWork && queue.earliest < sequence && queue.id.startsWith(id);
+      queue.earliest < sequence && queue.id.startsWith(id) && stopsDeadlines(queue.holdOf());
     return lists.some((list) => this.lists.has(list)) || [...this.#watched].some(isAwaited);
   }
 
   #sweep(): boolean {
+    for (const clear of this.#clears) if (this.#awaitsOwnWork(clear)) clear.progressAt = this.router.now;
     for (const queue of this.#watched) queue.sweep();
-    for (const clear of this.#clears) {
-      if (this.#awaitsOwnWork(clear)) clear.progressAt = this.router.now;
-      clear.sweep();
-    }
     return this.#watched.size + this.#clears.length > 0;
   }
 }

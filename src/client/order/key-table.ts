@@ -4,6 +4,7 @@
  */
 
 import type { Key } from '../base/key.js';
+import { ASCII_MAX, FNV_PRIME, SEED } from '../base/key-hash.js';
 
 export interface Chained<T> {
   /** The key's bytes as latin1, which for ASCII is the key itself. */
@@ -13,14 +14,10 @@ export interface Chained<T> {
 }
 
 const BUCKETS_MIN = 1_024;
-const FNV_PRIME = 0x01000193;
-/** Keys may come from an app's users, who must not be able to choose one bucket. */
-const SEED = (Math.random() * 2 ** 32) | 0;
 export const GROUPS = 1_024;
 /** Ids tend to stand at the end of a key. Keys with one suffix share a group, and only take the longer way. */
 const SUFFIX_LENGTH = 4;
 const SUFFIX_RADIX = 37;
-const ASCII_MAX = 0x7f;
 
 export const idOf = (key: Key): string => Buffer.from(key as string).toString('latin1');
 
@@ -40,17 +37,6 @@ function hashOf(key: Key): number {
   hash = (hash ^ (hash >>> 15)) & 0x3fff_ffff;
   if (bits <= ASCII_MAX) return hash;
   return typeof key === 'string' ? hashOf(Buffer.from(key)) : ~hash;
-}
-
-/** FNV-1a of the key's bytes. It continues the hash of a prefix, so that the two need not be joined. */
-export function runningHashOf(key: Key, ofPrefix = SEED): number {
-  let hash = ofPrefix;
-  for (let at = 0; at < key.length; at++) {
-    const code = typeof key === 'string' ? key.charCodeAt(at) : (key[at] as number);
-    if (code > ASCII_MAX && typeof key === 'string') return runningHashOf(Buffer.from(key), ofPrefix);
-    hash = Math.imul(hash ^ code, FNV_PRIME);
-  }
-  return hash;
 }
 
 /** A quick hash of the ASCII characters at a key's end, which are the same as text and as bytes. Hot path. */

@@ -7,7 +7,7 @@ import type { Call, CallTracker } from '../calls/call.js';
 import type { Draft } from '../calls/request.js';
 import type { KeyQueue } from './key-queue.js';
 import { GROUPS, type KeyTable } from './key-table.js';
-import { type StartedWrite, signatureOf } from './started-write.js';
+import { Place, signatureOf } from './place.js';
 
 export class SoleWrites {
   count = 0;
@@ -75,12 +75,13 @@ class SoleWrite implements CallTracker {
     this.vacate();
   }
 
-  enqueue(): StartedWrite {
+  enqueue(): Place {
     const call = this.call as Call;
     // Every call that will meet it is a later one.
-    const write = this.writes.table.add(this.key ?? call.key).add(this.signature, 0);
+    const queue = this.writes.table.add(this.key ?? call.key);
+    const write = new Place(queue, this.signature, 0, call.deadlineMs);
+    queue.start(write);
     write.attach(call);
-    call.tracker = write;
     this.vacate();
     return write;
   }

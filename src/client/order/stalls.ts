@@ -7,7 +7,6 @@
  */
 
 import type { Key } from '../base/key.js';
-import type { Draft } from '../calls/request.js';
 import { LAST_TRY_MS } from '../calls/retry.js';
 import type { RequestRouter } from '../routing/request-router.js';
 
@@ -15,23 +14,23 @@ import type { RequestRouter } from '../routing/request-router.js';
 export const STALLED_MS = 100;
 const STALLED_ROUND_TRIPS = 4;
 
+/** A read's wait. */
 export interface Wait {
   /** When it began, on the steady clock. */
   readonly steadySinceMs: number;
-  /** The time until the read's deadline. */
+  readonly deadlineMs: number;
   readonly msLeft: number;
-  /** False if the writes wait for something else, or if no copy could serve the read. */
-  readonly mayAwaitLostNode: boolean;
 }
 
 export const stalledMsOf = (router: RequestRouter, key: Key): number =>
   STALLED_MS + STALLED_ROUND_TRIPS * router.roundTripMsOf(key);
 
-export function isStalled(router: RequestRouter, { key, deadlineMs }: Draft, wait: Wait): boolean {
-  const waitedMs = router.steadyAt(router.now) - wait.steadySinceMs;
-  if (waitedMs < Math.min(stalledMsOf(router, key), deadlineMs / 2)) return false;
-  if (wait.mayAwaitLostNode && router.hasLostNode) return true;
-  // An overload may pass, and refusals usually end with a hand-over. So the read waits while it has time.
-  if (2 * wait.msLeft > deadlineMs) return false;
-  return router.hasOverloadedNode || (wait.msLeft <= LAST_TRY_MS && router.hasRefusingNode);
+export function isStalled(router: RequestRouter, key: Key, { steadySinceMs, deadlineMs, msLeft }: Wait): boolean {
+  // An overload may pass, and refusals usually end with a hand-over. So the read waits for those while it has time.
+  const isLate = 2 * msLeft <= deadlineMs;
+  const hasTrouble =
+    router.hasLostNode || (isLate && (router.hasOverloadedNode || (msLeft <= LAST_TRY_MS && router.hasRefusingNode)));
+  return (
+    hasTrouble && router.steadyAt(router.now) - steadySinceMs >= Math.min(stalledMsOf(router, key), deadlineMs / 2)
+  );
 }

@@ -5,17 +5,15 @@
  * to repeat or finish a write, the node refuses its followers as out of turn. When none is in flight any more, the
  * first write is sent again, and the others return to the queue.
  *
- * fallback/ keeps the order where the node cannot.
+ * overtaking.ts keeps the order where the node cannot.
  */
 
-import { Status } from '../../protocol/index.js';
+import { Opcode, Status } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { type Call, Mark, ResultKind } from '../calls/call.js';
-import type { Draft } from '../calls/request.js';
 import { errorOf } from '../calls/response.js';
-import { Overtaking } from './fallback/overtaking.js';
-import { isBlind, isTake, needsCopies, StartedWrite, type WriteList } from './started-write.js';
-import { NO_WRITE } from './waiter.js';
+import { Overtaking } from './overtaking.js';
+import { type Candidate, isBlind, isTake, NO_WRITE, needsCopies, type Place, type WriteList } from './place.js';
 
 /** More writes than a pipeline holds. */
 export const WINDOW_MAX = 1 << 20;
@@ -28,8 +26,8 @@ interface Judged {
 }
 
 export abstract class StartedWrites implements WriteList {
-  first: StartedWrite | undefined = undefined;
-  last: StartedWrite | undefined = undefined;
+  first: Place | undefined = undefined;
+  last: Place | undefined = undefined;
   /** Counts the refusals, reroutings and further steps, after which a write may run behind a later read. */
   disturbances = 0;
   /** Counts the writes that may have changed the key. */
@@ -61,15 +59,18 @@ export abstract class StartedWrites implements WriteList {
   /** A new judgement lets the halted writes go together. */
   #isNewlyJudged = false;
 
-  abstract hasIndependentWriteBehind(write: StartedWrite): boolean;
+  abstract hasIndependentWriteBehind(write: Place): boolean;
   /** A write has ended, or was parked. */
-  protected abstract changed(ended?: StartedWrite, error?: Error): void;
+  protected abstract changed(ended?: Place, error?: Error): void;
   /** Puts writes that did not run before the waiting calls. */
-  protected abstract requeue(writes: readonly StartedWrite[]): void;
+  protected abstract requeue(writes: readonly Place[]): void;
 
-  add(signature: number, sequence: number): StartedWrite {
+  start(write: Place): void {
     const { last } = this;
-    const write = new StartedWrite(this, signature, sequence, ++this.#positions);
+    write.state = 'running';
+    write.position = ++this.#positions;
+    write.previous = last;
+    write.isBehindSet = last?.opcode === Opcode.SET;
     if (last === undefined) {
       this.first = write;
       this.isClosed = false;
@@ -80,11 +81,10 @@ export abstract class StartedWrites implements WriteList {
     }
     this.last = write;
     this.count++;
-    return write;
   }
 
   /** Whether a write may be pipelined behind the last one, which is on its connection. */
-  protected admits(draft: Draft, last: StartedWrite, window: number): boolean {
+  protected admits(request: Candidate, last: Place, window: number): boolean {
     const pipeline = last.call?.pipeline;
     if (pipeline?.keepsOrder) {
       this.isClosed = this.count >= window || this.#overtaking !== undefined;
@@ -92,10 +92,10 @@ export abstract class StartedWrites implements WriteList {
     }
     if (last.needsOrder || last.state !== 'sent') return false;
     this.#overtaking ??= new Overtaking(last);
-    return this.#overtaking.admits(draft, last);
+    return this.#overtaking.admits(request, last);
   }
 
-  beginJudging(write: StartedWrite): ((hash: number) => void) | undefined {
+  beginJudging(write: Place): ((hash: number) => void) | undefined {
     const upTo = this.writtenBy;
     if (upTo === write.sequence && !isTake(write)) return undefined;
     // A write that had a judgement and needs another shows that the key's wrappers vary.
@@ -107,7 +107,7 @@ export abstract class StartedWrites implements WriteList {
     };
   }
 
-  validWrapperFor(write: StartedWrite): number {
+  validWrapperFor(write: Place): number {
     const judged = this.#judged;
     return judged && write.sequence <= judged.upTo && (judged.isAtQuorum || !needsCopies(write)) ? judged.hash : 0;
   }
@@ -118,7 +118,7 @@ export abstract class StartedWrites implements WriteList {
     this.isClosed = true;
   }
 
-  park(write: StartedWrite, send: (() => void) | undefined): void {
+  park(write: Place, send: (() => void) | undefined): void {
     if (this.#overtaking?.endIfSuperseded(write)) return;
     write.state = 'parked';
     write.resume = send;
@@ -127,7 +127,7 @@ export abstract class StartedWrites implements WriteList {
   }
 
   /** Returns the result for the caller that the write's call has then. */
-  succeeded(responded: StartedWrite, response: unknown): unknown {
+  succeeded(responded: Place, response: unknown): unknown {
     const call = responded.call as Call;
     const repaired = this.#overtaking?.repair(responded, response, this.isClosed ? this.first : undefined);
     const write = repaired === undefined ? responded : repaired.write;
@@ -143,8 +143,8 @@ export abstract class StartedWrites implements WriteList {
     return value;
   }
 
-  end(write: StartedWrite, hadEffect: boolean, error: Error | undefined): void {
-    if (write.state === 'ended') return;
+  end(write: Place, hadEffect: boolean, error: Error | undefined): void {
+    if (write.position === 0) return;
     if (error instanceof HengeError && write.call !== undefined && (error.maybeApplied || !error.retryable))
       this.#ranUpTo = Math.max(this.#ranUpTo, write.position);
     this.#remove(write);
@@ -154,8 +154,8 @@ export abstract class StartedWrites implements WriteList {
     this.changed(write, error);
   }
 
-  protected all(): StartedWrite[] {
-    const writes: StartedWrite[] = [];
+  protected all(): Place[] {
+    const writes: Place[] = [];
     for (let write = this.first; write !== undefined; write = write.next) writes.push(write);
     return writes;
   }
@@ -186,10 +186,11 @@ export abstract class StartedWrites implements WriteList {
     this.requeue(others);
   }
 
-  #remove(write: StartedWrite): void {
+  #remove(write: Place): void {
     const { previous, next } = write;
     if (write.state === 'parked') this.parked--;
     write.state = 'ended';
+    write.position = 0;
     this.count--;
     if (previous === undefined) this.first = next;
     else previous.next = next;
@@ -200,5 +201,4 @@ export abstract class StartedWrites implements WriteList {
 }
 
 /** Whether the write may have changed its key although its result is empty or false. */
-const hidesEffect = (write: StartedWrite): boolean =>
-  write.resultKind === ResultKind.DONE || isBlind(write) || isTake(write);
+const hidesEffect = (write: Place): boolean => write.resultKind === ResultKind.DONE || isBlind(write) || isTake(write);

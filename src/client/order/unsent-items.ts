@@ -5,7 +5,7 @@
  */
 
 import type { Key } from '../base/key.js';
-import { runningHashOf } from './key-table.js';
+import { runningHashOf } from '../base/key-hash.js';
 
 /** A bulk call (bulk-list.ts). */
 export interface ItemList {

@@ -22,7 +22,7 @@ import {
 } from '../calls/options.js';
 import { type Draft, RequestBuilder } from '../calls/request.js';
 import type { KeyQueues } from '../order/key-queues.js';
-import type { Steps } from '../order/waiter.js';
+import type { Steps } from '../order/place.js';
 
 /** Something that holds values in this process, which a write outdates. */
 export interface Outdated {

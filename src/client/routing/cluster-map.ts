@@ -33,6 +33,7 @@ import { Flusher } from '../connection/flusher.js';
 import { Forwarders } from '../connection/forwarders.js';
 import { NodeLink } from '../connection/link.js';
 import type { LinkEvents, LinkOptions } from '../connection/link-events.js';
+import { WaitingReads } from '../connection/window/waiting-reads.js';
 import { Backlog } from './backlog.js';
 import { CopyChoice } from './copy-choice.js';
 import { type HandOver, isFromSlowNode } from './hand-overs.js';
@@ -78,6 +79,7 @@ export class ClusterMap {
   /** The last time that a node has stated. During an upgrade only some nodes state one. */
   failoverMs = FAILOVER_MS_MIN;
   readonly watches = new Watches();
+  readonly waitingReads = new WaitingReads();
 
   /** By index in the topology's members; undefined for a member without an address. */
   #links: readonly (NodeLink | undefined)[] = [];
@@ -124,6 +126,7 @@ export class ClusterMap {
       forwarders,
       quickestMs,
       sizes: new SizesByPrefix(),
+      waitingReads: this.waitingReads,
     };
     this.#seeds = new SeedLinks(settings.seeds, (address) => {
       const link = this.#makeLink(address, undefined);

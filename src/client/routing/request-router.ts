@@ -14,7 +14,17 @@ import { Deadlines } from '../base/deadlines.js';
 import { closedError, HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { clearInterval, eventLoop, setInterval, setTimeout } from '../base/timers.js';
-import { Call, FrameBuffer, Mark, pacingOf, ReadFlag, type Reject, type Resolve, ResultKind } from '../calls/call.js';
+import {
+  type Begun,
+  Call,
+  FrameBuffer,
+  Mark,
+  pacingOf,
+  ReadFlag,
+  type Reject,
+  type Resolve,
+  ResultKind,
+} from '../calls/call.js';
 import { Pauses, type Refusal } from '../calls/pauses.js';
 import type { Draft } from '../calls/request.js';
 import { requestError } from '../calls/request-error.js';
@@ -23,6 +33,7 @@ import { Budget, isBehind, type RetryReasonKind, retryAfter, retryReasonOf, whyN
 import { SharedReads } from '../calls/shared-reads.js';
 import { checkValue, roomFor, writeFrame } from '../connection/frame-writer.js';
 import type { NodeLink } from '../connection/link.js';
+import type { WaitingReads } from '../connection/window/waiting-reads.js';
 import { type ClusterEvents, ClusterMap } from './cluster-map.js';
 import { Detours } from './detours.js';
 import { SlowHandOvers } from './hand-overs.js';
@@ -57,6 +68,7 @@ export class RequestRouter {
   readonly #map: ClusterMap;
   readonly #pauses: Pauses;
   readonly sharedReads: SharedReads;
+  readonly waitingReads: WaitingReads;
   readonly #budget = new Budget();
   readonly #detours: Detours;
   readonly #hedges: Hedges | undefined;
@@ -93,6 +105,7 @@ export class RequestRouter {
       this.#deadlines,
       random,
     );
+    this.waitingReads = this.#map.waitingReads;
     this.#pauses = new Pauses(this.#deadlines, {
       send: (call) => this.#send(call),
       errorFor: (call, status) => this.#errorFor(call, status),
@@ -290,16 +303,48 @@ export class RequestRouter {
    *
    * Hot path while no leader's link is doubtful. Besides what the pipeline does it allocates nothing. With several
    * nodes it costs the key's CRC and one array read.
+   * `begun` gets the call that serves the request, unless that is refused at once.
    * @throws HengeError INVALID_KEY, VALUE_TOO_LARGE
    */
-  issue(draft: Draft): Promise<unknown> {
+  issue(draft: Draft, begun?: Begun): Promise<unknown> {
     this.#issued++;
     const map = this.#map;
-    if (map.hasDoubtfulLink || this.#checksAll) return this.#issueChecked(draft);
-    if (map.only !== undefined) return map.only.pipeline.append(draft, this.sharedReads);
+    if (map.hasDoubtfulLink || this.#checksAll) return this.#issueChecked(draft, begun);
+    if (map.only !== undefined) return map.only.pipeline.append(draft, this.sharedReads, begun);
     const slot = slotOf(draft.key);
     const link = readLevel(draft) === ReadFlag.NEAREST ? map.nearestTo(slot) : map.leaderOf(slot);
-    return link === undefined ? this.#issueChecked(draft) : link.pipeline.append(draft, this.sharedReads);
+    return link === undefined ? this.#issueChecked(draft, begun) : link.pipeline.append(draft, this.sharedReads, begun);
+  }
+
+  /** Makes the call of a request that cannot be sent at once. @throws HengeError as `issue` does */
+  callOf(draft: Draft): { readonly call: Call; readonly result: Promise<unknown> } {
+    const frame = this.frameOf(draft);
+    // The executor runs at once.
+    let call!: Call;
+    const result = new Promise((resolve: Resolve, reject: Reject) => {
+      call = new Call(draft, this.now + draft.deadlineMs, frame, resolve, reject);
+    });
+    call.bytes = frame.end;
+    call.pacing = pacingOf(draft);
+    return { call, result };
+  }
+
+  /** Writes the request into memory of its own. @throws HengeError as `issue` does */
+  frameOf(draft: Draft): FrameBuffer {
+    const frame = new FrameBuffer(roomFor(draft));
+    frame.end = writeFrame(frame, draft, 0, this.valueBytesMax ?? Number.POSITIVE_INFINITY);
+    frame.isRetired = true;
+    return frame;
+  }
+
+  /** Sends a call that no node has had yet, as `issue` sends a draft. */
+  send(call: Call, begun?: Begun): void {
+    this.#issued++;
+    const slot = slotOf(call.key);
+    const link = this.#linkFor(call, slot);
+    if (this.#isUnreachable(link, call.isOrdinaryRead ? slot : undefined, this.msLeft(call.deadlineAt)))
+      call.fail(this.#map.unreachable(link));
+    else this.#begin(call, begun, (own) => this.#route(own));
   }
 
   /** Tells the node that responds at this level how reads of the key have ended, if it can be told. */
@@ -329,37 +374,41 @@ export class RequestRouter {
   }
 
   /** Sends a request when something is wrong somewhere, reads are hedged, or the client is closed. */
-  #issueChecked(draft: Draft): Promise<unknown> {
+  #issueChecked(draft: Draft, begun: Begun | undefined): Promise<unknown> {
     if (this.#map.isClosed) return rejectLater(closedError());
     const slot = slotOf(draft.key);
     const level = readLevel(draft);
     const isOrdinaryRead = level === ReadFlag.PRIMARY || level === ReadFlag.NEAREST;
     const link = level === ReadFlag.NEAREST ? this.#map.nearestTo(slot) : this.#map.leaderOf(slot);
-    const isUnreachable = link?.isDoubtful !== false && this.#map.isUnreachable(link, draft.deadlineMs);
-    if (isUnreachable && !(isOrdinaryRead && this.#map.detourOf(slot) !== undefined)) {
+    if (this.#isUnreachable(link, isOrdinaryRead ? slot : undefined, draft.deadlineMs)) {
       return rejectLater(requestError(this.#map.unreachable(link), draft, undefined));
     }
     if (link?.isDoubtful === false) {
-      return isOrdinaryRead ? this.#issueRead(draft, slot, link) : link.pipeline.append(draft, this.sharedReads);
+      return isOrdinaryRead
+        ? this.#issueRead(draft, slot, link, begun)
+        : link.pipeline.append(draft, this.sharedReads, begun);
     }
     // Without a link, the key's leader is just starting, or has not registered.
     if (link === undefined || (isOrdinaryRead && this.#map.hasOtherCopies)) {
-      return this.#issueApart(draft, (call) => this.#send(call));
+      return this.#issueApart(draft, begun, (call) => this.#route(call));
     }
     if (this.#bars(link, draft.deadlineMs)) return rejectLater(requestError(barredError(link), draft, link));
-    return link.pipeline.append(draft, this.sharedReads);
+    return link.pipeline.append(draft, this.sharedReads, begun);
   }
 
   /**
    * Sends an ordinary read whose node is not doubtful. Only the leader gives leases, so it gets all reads that want
    * one.
    */
-  #issueRead(draft: Draft, slot: Slot, link: NodeLink): Promise<unknown> {
+  #issueRead(draft: Draft, slot: Slot, link: NodeLink, begun: Begun | undefined): Promise<unknown> {
     const hedges = draft.mayHedge && draft.resultKind !== ResultKind.LEASE ? this.#hedges : undefined;
-    if (hedges === undefined) return link.pipeline.append(draft, this.sharedReads);
+    if (hedges === undefined) return link.pipeline.append(draft, this.sharedReads, begun);
     const copy = (draft.flags & RequestFlag.LEASE) === 0 ? hedges.substituteFor(link, slot) : undefined;
-    if (copy !== undefined) return this.#issueApart(draft, (call) => hedges.divert(call, copy));
-    return link.pipeline.append(draft, this.sharedReads, (call) => hedges.watch(call, slot, link));
+    if (copy !== undefined) return this.#issueApart(draft, begun, (call) => hedges.divert(call, copy));
+    return link.pipeline.append(draft, this.sharedReads, (call) => {
+      if (call.sharers === undefined) hedges.watch(call, slot, link);
+      begun?.(call);
+    });
   }
 
   /**
@@ -371,22 +420,24 @@ export class RequestRouter {
     return link.isBarred && !(isSilent && msLeft > Math.min(this.settings.deadlineMs, this.failoverMs));
   }
 
+  /** `readSlot`: the slot of an ordinary read, which other copies may serve. */
+  #isUnreachable(link: NodeLink | undefined, readSlot: Slot | undefined, deadlineMs: number): boolean {
+    if (link?.isDoubtful === false || !this.#map.isUnreachable(link, deadlineMs)) return false;
+    return readSlot === undefined || this.#map.detourOf(readSlot) === undefined;
+  }
+
   /** Makes a call of the draft, and gives it to `take` instead of a pipeline. */
-  #issueApart(draft: Draft, take: (call: Call) => void): Promise<unknown> {
-    const buffer = new FrameBuffer(roomFor(draft));
-    const bytes = writeFrame(buffer, draft, 0, this.#map.valueBytesMax);
-    const joined = this.sharedReads.join(draft, buffer);
-    if (joined !== undefined) return joined;
-    buffer.isRetired = true;
-    return new Promise((resolve: Resolve, reject: Reject) => {
-      const call = new Call(draft, this.#deadlines.now() + draft.deadlineMs, buffer, resolve, reject);
-      call.pacing = pacingOf(draft);
-      call.bytes = bytes;
-      buffer.end += bytes;
-      this.sharedReads.add(call);
-      take(call);
-      this.#deadlines.start();
-    });
+  #issueApart(draft: Draft, begun: Begun | undefined, take: (call: Call) => void): Promise<unknown> {
+    const { call, result } = this.callOf(draft);
+    this.#begin(call, begun, take);
+    return result;
+  }
+
+  #begin(call: Call, begun: Begun | undefined, take: (call: Call) => void): void {
+    this.#deadlines.start();
+    if (this.sharedReads.joinUnsent(call, begun)) return;
+    begun?.(call);
+    take(call);
   }
 
   /** Sends a call that is in no pipeline to the node that is right for it now. */

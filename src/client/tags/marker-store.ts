@@ -2,24 +2,19 @@
 
 import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
-import type { Key } from '../base/key.js';
-import { setTimeout } from '../base/timers.js';
-import { type Found, ReadFlag, ResultKind } from '../calls/call.js';
+import { type Begun, Bulk, type Found, ReadFlag, ResultKind } from '../calls/call.js';
 import { putSetOptions } from '../calls/extras.js';
 import { ackFlags, localFlag, type StoreOptions, type WriteOptions } from '../calls/options.js';
-import { copyOfDraft, type Draft, RequestBuilder } from '../calls/request.js';
+import { type Draft, RequestBuilder } from '../calls/request.js';
 import type { Entry, Kept, Lease } from '../calls/response.js';
 import type { Near } from '../near/near.js';
 import { type Copies, copiesOf } from '../routing/quorum.js';
 import type { RequestRouter } from '../routing/request-router.js';
 
-/** How often requests that wait for room look for it. */
-const WAIT_MS = 1;
-
 export class MarkerStore {
   readonly #builder = new RequestBuilder();
-  /** In the order of their calls. Each leaves by its deadline. */
-  #waiting: { readonly key: Key; readonly deadlineAt: number; send(): void }[] = [];
+  /** Stands for the requests that wait for room. */
+  readonly #backlog = new Bulk(false);
 
   constructor(
     readonly router: RequestRouter,
@@ -35,8 +30,8 @@ export class MarkerStore {
     return this.copies === 'enough' ? ReadFlag.QUORUM : ReadFlag.PRIMARY;
   }
 
-  text(key: string, level: number, deadlineAt: number): Promise<unknown> {
-    return this.#send(this.#begin(Opcode.GET, key, level, ResultKind.VALUE), deadlineAt);
+  text(key: string, level: number, deadlineAt: number, begun?: Begun): Promise<unknown> {
+    return this.#send(this.#begin(Opcode.GET, key, level, ResultKind.VALUE), deadlineAt, begun);
   }
 
   kept(key: string, deadlineAt: number): Promise<Kept | Lease> {
@@ -75,31 +70,16 @@ export class MarkerStore {
     return draft;
   }
 
-  /** One call may need thousands of markers. They wait for room, and leave half of each pipeline to other requests. */
-  #send<T>(draft: Draft, deadlineAt: number): Promise<T> {
-    if (!this.router.isCrowded(draft.key)) return this.#issue(draft, deadlineAt);
-    const copy = copyOfDraft(draft);
-    return new Promise((resolve) => {
-      const send = (): void => resolve(this.#issue<T>(copy, deadlineAt));
-      if (this.#waiting.push({ key: copy.key, deadlineAt, send }) === 1) setTimeout(this.#sendWaiting, WAIT_MS);
-    });
-  }
-
-  /** A request that is past its deadline fails without being sent. */
-  readonly #sendWaiting = (): void => {
-    const { now } = this.router;
-    this.#waiting = this.#waiting.filter(({ key, deadlineAt, send }) => {
-      if (deadlineAt > now && this.router.isCrowded(key)) return true;
-      send();
-      return false;
-    });
-    if (this.#waiting.length > 0) setTimeout(this.#sendWaiting, WAIT_MS);
-  };
-
-  #issue<T>(draft: Draft, deadlineAt: number): Promise<T> {
+  /** One call may need thousands of markers. They wait in the window, and leave half of each pipeline to others. */
+  #send<T>(draft: Draft, deadlineAt: number, begun?: Begun): Promise<T> {
+    const { router } = this;
     try {
-      draft.deadlineMs = msLeft(this.router, deadlineAt);
-      return this.router.issue(draft) as Promise<T>;
+      draft.deadlineMs = msLeft(router, deadlineAt);
+      if (!router.isCrowded(draft.key)) return router.issue(draft, begun) as Promise<T>;
+      draft.bulk = this.#backlog;
+      const { call, result } = router.callOf(draft);
+      router.send(call, begun);
+      return result as Promise<T>;
     } catch (error) {
       return Promise.reject(error);
     }

@@ -4,7 +4,7 @@ import { Encoding } from '../../protocol/index.js';
 import { parseTtl } from '../base/times.js';
 import { copyOfDraft, type Draft } from '../calls/request.js';
 import { putMoment, withEnvelope } from '../codec/envelope.js';
-import type { Steps } from '../order/waiter.js';
+import type { Steps } from '../order/place.js';
 import type { Requests } from '../requests/requests.js';
 import type { SetOptions } from './call-options.js';
 import type { TagParts } from './calls.js';

@@ -111,10 +111,10 @@ export class Tags {
       return new MarkerRead(text, refill);
     }
     const level = asking.level === ReadFlag.QUORUM ? ReadFlag.QUORUM : ReadFlag.PRIMARY;
-    const isCrowded = this.router.isCrowded(key);
-    const text = store.text(key, level, deadlineAt);
-    // On a crowded link the request waits in the store, and has no call yet.
-    const call = isCrowded ? undefined : this.router.sharedReads.last;
+    let call: Call | undefined;
+    const text = store.text(key, level, deadlineAt, (serving) => {
+      call = serving;
+    });
     const read = new MarkerRead(text, refill);
     if (call === undefined) return read;
     let recent = this.#recent.get(scope);

@@ -3,13 +3,11 @@
  * to it at once. No timer and no iteration of the event loop is needed, so it works under fake timers too.
  */
 
-import { isWrite, Opcode, readRequest } from '../../protocol/index.js';
+import { Opcode, readRequest } from '../../protocol/index.js';
 import { closedError, HengeError, type HengeErrorCode } from '../base/errors.js';
-import { Call, FrameBuffer } from '../calls/call.js';
+import type { Call } from '../calls/call.js';
 import type { Draft } from '../calls/request.js';
-import { requestError } from '../calls/request-error.js';
 import { respondWith } from '../calls/response.js';
-import { roomFor, writeFrame } from '../connection/frame-writer.js';
 import { type LockEnvironment, realEnvironment } from '../locks/environment.js';
 import { LOCK_MARK } from '../locks/store.js';
 import { Near } from '../near/near.js';
@@ -24,6 +22,7 @@ import { MemoryNode } from './memory-node.js';
 
 const NAME = 'fake';
 const ADDRESS = 'fake:7411';
+const DESTINATION = { memberName: NAME, address: ADDRESS };
 const TOPOLOGY: Topology = {
   epoch: 1,
   rf: 1,
@@ -125,16 +124,21 @@ export class MemoryRouter extends RequestRouter {
   }
 
   override issue(draft: Draft): Promise<unknown> {
-    const buffer = new FrameBuffer(roomFor(draft));
-    buffer.end = writeFrame(buffer, draft, 1, this.#node.valueBytesMax);
-    return new Promise((resolve, reject) => {
-      this.check(isWrite(draft.opcode), draft);
-      const call = new Call(draft, this.now + draft.deadlineMs, buffer, resolve, reject);
-      const request = readRequest(buffer.bytes, 0);
-      this.#isForLock = request.key.includes(LOCK_MARK);
-      const facts = request.opcode === Opcode.OPERATE ? this.#history.respond(request.value) : undefined;
-      respondWith(call, { ...(facts ?? this.#node.run(request)), id: 1 });
-    });
+    const { call, result } = this.callOf(draft);
+    this.send(call);
+    return result;
+  }
+
+  override send(call: Call): void {
+    const error = this.#errorFor(call.isWrite);
+    if (error !== undefined) {
+      call.fail(error, DESTINATION);
+      return;
+    }
+    const request = readRequest(call.buffer.bytes, call.start);
+    this.#isForLock = request.key.includes(LOCK_MARK);
+    const facts = request.opcode === Opcode.OPERATE ? this.#history.respond(request.value) : undefined;
+    respondWith(call, { ...(facts ?? this.#node.run(request)), id: 1 });
   }
 
   override async issueTo(nodeName: string, draft: Draft): Promise<unknown> {
@@ -171,11 +175,13 @@ export class MemoryRouter extends RequestRouter {
   }
 
   /** @throws HengeError if the client is closed, or the test wants a failure */
-  check(isWrite: boolean, request?: Draft): void {
-    if (this.#isClosed) throw closedError();
-    if (this.#failure === undefined) return;
-    const error = failureOf(this.#failure, isWrite);
-    throw request === undefined ? error : requestError(error, request, { memberName: NAME, address: ADDRESS });
+  check(isWrite: boolean): void {
+    const error = this.#errorFor(isWrite);
+    if (error !== undefined) throw error;
+  }
+
+  #errorFor(isWrite: boolean): HengeError | undefined {
+    return this.#isClosed ? closedError() : this.#failure && failureOf(this.#failure, isWrite);
   }
 }
 

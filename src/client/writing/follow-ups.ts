@@ -15,13 +15,13 @@
 import { Encoding, IF_UNWRAPPED_AT, Opcode, RequestFlag, readVersion } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { type Call, type Found, ReadFlag, ResultKind } from '../calls/call.js';
+import { runningHashOf } from '../base/key-hash.js';
+import { type Call, type FollowUp, type Found, ReadFlag, ResultKind } from '../calls/call.js';
 import { putVersion } from '../calls/extras.js';
 import { Draft } from '../calls/request.js';
 import { hasWrapper, innerOf } from '../codec/codec.js';
 import { headIn, type Job } from '../large/chunks.js';
 import { jobOf, type LargeValues } from '../large/large-values.js';
-import { runningHashOf } from '../order/key-table.js';
 import type { Question, ValueResolver } from '../reading/value-resolver.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import { msLeft } from '../tags/marker-store.js';
@@ -34,12 +34,13 @@ export interface FollowUpParts {
 
 /** A write with its response. */
 export interface Write {
-  /** Sends it again. */
-  readonly draft: Draft;
+  /** Its frame is detached. */
+  readonly call: Call;
   readonly key: Buffer;
   readonly deadlineAt: number;
-  readonly call: Call;
   readonly repeats: number;
+  /** Reads the response to its next request. */
+  readonly followUp: FollowUp;
   /** The wrapper of the item that it met; empty if the user may not read. Undefined: the node is an older one. */
   readonly met: Found | undefined;
   /** The extras of the response. */
@@ -69,7 +70,7 @@ export class FollowUps {
 
   /** The result of a write that the node has applied. */
   applied(write: Write): Promise<unknown> {
-    const { opcode } = write.draft;
+    const { opcode } = write.call;
     return this.#later(() => {
       if (opcode === Opcode.TOUCH) return this.#touched(write);
       return opcode === Opcode.DELETE ? this.#deleted(write) : this.#keptTtl(write);
@@ -78,14 +79,14 @@ export class FollowUps {
 
   /** The result of a write that the node has refused. `refusal` makes the result if the node was right. */
   refused(write: Write, refusal: () => undefined): Promise<unknown> {
-    const { draft } = write;
+    const { call } = write;
     return this.#later(async () => {
-      const isCompared = (draft.flags & RequestFlag.IF_VERSION) !== 0;
+      const isCompared = (call.flags & RequestFlag.IF_VERSION) !== 0;
       const look = await (isCompared ? this.#lookAtMet(write) : this.#lookAgain(write)).catch(ignoreUnreadable);
       if (isCompared ? look?.isValue === false : isRefusedRightly(write, look)) return refusal();
-      if (isCompared) draft.extras[IF_UNWRAPPED_AT] = 0;
+      if (isCompared) call.extras[IF_UNWRAPPED_AT] = 0;
       else if (look?.item !== undefined && !look.isValue) {
-        if (draft.opcode !== Opcode.SET && (draft.flags & RequestFlag.NO_CREATE) !== 0) return undefined;
+        if (call.opcode !== Opcode.SET && (call.flags & RequestFlag.NO_CREATE) !== 0) return undefined;
         await this.#remove(write, look.item);
       }
       return this.#repeat(write);
@@ -97,24 +98,29 @@ export class FollowUps {
   }
 
   /** The value inside a wrapper that was judged before. */
-  taken({ draft: { decoder, resultKind }, met, key, deadlineAt }: Write): Promise<unknown> {
+  taken({ call: { decoder, resultKind }, met, key, deadlineAt }: Write): Promise<unknown> {
     return this.#later(() => decoder?.open(innerOf(met as Found) as Found, { key, flags: 0, resultKind, deadlineAt }));
   }
 
-  #repeat(write: Write): Promise<unknown> {
-    const { draft, call } = write;
+  #repeat({ call, deadlineAt, followUp }: Write): Promise<unknown> {
+    const { router } = this.parts;
     const { tracker } = call;
-    if (tracker === undefined) return this.#send(draft, write);
+    const send = (): Promise<unknown> =>
+      new Promise((resolve, reject) => {
+        msLeft(router, deadlineAt);
+        const again = call.repeat(followUp, resolve, reject);
+        tracker?.attach(again);
+        router.send(again);
+      });
     // The writes that were pipelined with this one must have their responses first.
-    draft.tracker = tracker;
-    return new Promise((resolve) => tracker.resend(() => resolve(this.#send(draft, write))));
+    return tracker === undefined ? send() : new Promise((resolve) => tracker.resend(() => resolve(send())));
   }
 
   /** Judges the item that the write has met, if it is a take or other writes wait behind it. */
-  async #judge({ call, met, draft, deadlineAt }: Write, endsAt = deadlineAt): Promise<boolean> {
+  async #judge({ call, met, deadlineAt }: Write, endsAt = deadlineAt): Promise<boolean> {
     const share = call.tracker?.beginJudging?.();
     if (share === undefined || met === undefined || met.bytes.length === 0 || headIn(met)) return false;
-    const isValue = await this.parts.resolver.isValue(met, questionOf(draft, endsAt));
+    const isValue = await this.parts.resolver.isValue(met, questionOf(call, endsAt));
     if (isValue) share(wrapperHashOf(met));
     return isValue;
   }
@@ -126,7 +132,7 @@ export class FollowUps {
 
   /** Other regions hear of the write that follows, and not of this. */
   async #remove(write: Write, item: Found): Promise<void> {
-    const job = jobOf(write.draft);
+    const job = jobOf(write.call);
     const draft = new Draft().begin(Opcode.DELETE, write.key, ResultKind.FOUND, 0);
     draft.flags = job.level | RequestFlag.LOCAL;
     putVersion(draft, item.version);
@@ -135,36 +141,33 @@ export class FollowUps {
   }
 
   async #deleted(write: Write): Promise<boolean> {
-    const { draft, met } = write;
-    const wasValue = await this.#wasValue(write, met, { mayBeStale: (draft.flags & RequestFlag.IF_VERSION) !== 0 });
-    await this.#deleteChunks(jobOf(draft), met);
+    const { call, met } = write;
+    const wasValue = await this.#wasValue(write, met, { mayBeStale: (call.flags & RequestFlag.IF_VERSION) !== 0 });
+    await this.#deleteChunks(jobOf(call), met);
     return wasValue;
   }
 
   async #keptTtl(write: Write): Promise<void> {
-    const { draft, met } = write;
+    const { call, met } = write;
     // Without this judgement, the waiting writes take their own second steps.
     const judged = this.#judge(write, (this.parts.router.now + write.deadlineAt) / 2).catch(() => false);
     const [wasValue] = await Promise.all([this.#wasValue(write, met), judged]);
     if (!wasValue) {
-      draft.flags &= ~RequestFlag.KEEP_TTL;
-      draft.resultKind = ResultKind.STORED;
-      putVersion(draft, readVersion(write.meta, 0));
-      await this.#send(draft, write).catch((error) => Promise.reject(reported(error, true)));
+      await this.#send(withOwnTtl(write), write).catch((error) => Promise.reject(reported(error, true)));
     }
-    await this.#deleteChunks(jobOf(draft), met);
+    await this.#deleteChunks(jobOf(call), met);
   }
 
   /** A touch that asks for the version is one of the item, whether that is a value or not. */
   async #touched(write: Write): Promise<unknown> {
     const { large, resolver } = this.parts;
-    const { draft, key, deadlineAt } = write;
+    const { call, key, deadlineAt } = write;
     try {
       const met = write.met ?? (await resolver.wrapperOf({ key, flags: 0, deadlineAt }).catch(ignoreUnreadable));
       const head = met && headIn(met);
-      const isOfItem = draft.resultKind === ResultKind.STORED;
+      const isOfItem = call.resultKind === ResultKind.STORED;
       const [isWhole, isValid] = await Promise.all([
-        head === undefined || large.followTouch(jobOf(draft), head, Number(draft.extras.readBigUInt64LE(0))),
+        head === undefined || large.followTouch(jobOf(call), head, Number(call.extras.readBigUInt64LE(0))),
         isOfItem || this.#wasValue(write, met, { trustsChunks: true }),
       ]);
       return isOfItem ? readVersion(write.meta, 0) : isWhole && isValid;
@@ -181,9 +184,9 @@ export class FollowUps {
     return resolver.isValue(met, question).catch(() => true);
   }
 
-  async #lookAgain({ call, draft, deadlineAt }: Write): Promise<Look> {
+  async #lookAgain({ call, deadlineAt }: Write): Promise<Look> {
     const share = call.tracker?.beginJudging?.();
-    const { item, isValue } = await this.#look(questionOf(draft, deadlineAt));
+    const { item, isValue } = await this.#look(questionOf(call, deadlineAt));
     if (isValue && item !== undefined && hasWrapper(item.encoding) && !headIn(item)) share?.(wrapperHashOf(item));
     return { item, isValue };
   }
@@ -195,8 +198,8 @@ export class FollowUps {
   }
 
   /** `getEntry` can give the version of a stale value, so that version still matches. */
-  async #lookAtMet({ draft, deadlineAt, met }: Write): Promise<Look> {
-    const question = { ...questionOf(draft, deadlineAt), mayBeStale: true };
+  async #lookAtMet({ call, deadlineAt, met }: Write): Promise<Look> {
+    const question = { ...questionOf(call, deadlineAt), mayBeStale: true };
     return { item: met, isValue: met !== undefined && (await this.parts.resolver.isValue(met, question)) };
   }
 
@@ -211,13 +214,25 @@ export class FollowUps {
   }
 }
 
+/** Stores the value of a set with keepTtl once more, over its own version, and with the time to live of its call. */
+function withOwnTtl({ call, key, meta, followUp }: Write): Draft {
+  const draft = new Draft().begin(Opcode.SET, key, ResultKind.STORED, 0);
+  draft.flags = call.flags & ~RequestFlag.KEEP_TTL;
+  draft.encoding = call.encoding;
+  draft.value = call.value;
+  draft.extrasBytes = call.extras.copy(draft.extras);
+  draft.followUp = followUp;
+  putVersion(draft, readVersion(meta, 0));
+  return draft;
+}
+
 /** FNV-1a, without the inner encoding at the wrapper's end. */
 const wrapperHashOf = ({ bytes }: Found): number => runningHashOf(bytes.subarray(0, -1), FNV_BASIS);
 
 /** For a write that would create a missing key. */
-function isRefusedRightly({ draft, repeats }: Write, look: Look | undefined): boolean {
+function isRefusedRightly({ call, repeats }: Write, look: Look | undefined): boolean {
   if (look === undefined || repeats >= (look.item === undefined ? UNSEEN_REPEATS_MAX : REPEATS_MAX)) return true;
-  return look.item !== undefined && look.isValue && !accepts(draft.opcode, look.item.encoding);
+  return look.item !== undefined && look.isValue && !accepts(call.opcode, look.item.encoding);
 }
 
 /** A write that needs a majority is decided by what a majority has. */

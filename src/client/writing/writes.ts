@@ -15,13 +15,13 @@ import {
 } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { type Call, type FollowUp, Mark } from '../calls/call.js';
-import { type Draft, draftOf } from '../calls/request.js';
+import type { Draft } from '../calls/request.js';
 import { requestError } from '../calls/request-error.js';
 import { errorOf } from '../calls/response.js';
 import { hasWrapper } from '../codec/codec.js';
 import { headIn } from '../large/chunks.js';
 import type { Writer } from '../order/key-queue.js';
-import { isTake } from '../order/started-write.js';
+import { isTake } from '../order/place.js';
 import { type FollowUpParts, FollowUps, reported, type Write } from './follow-ups.js';
 
 const { IF_ABSENT, IF_VERSION, KEEP_TTL, WANT_META, WANT_WRAPPER } = RequestFlag;
@@ -40,8 +40,19 @@ export class Writes implements Writer {
   }
 
   issue(draft: Draft): Promise<unknown> {
-    draft.followUp = this.#prepare(draft);
-    return isTake(draft) ? this.parts.router.issue(draft).catch(asTaken) : this.parts.large.issue(draft);
+    this.prepare(draft);
+    return this.parts.large.issue(draft);
+  }
+
+  prepare(draft: Draft): void {
+    draft.followUp = this.#followUpFor(draft);
+  }
+
+  send(call: Call): void {
+    const { router, large } = this.parts;
+    if (isTake(call)) call.chain((result) => result.catch(asTaken));
+    else large.passWaiting(call);
+    router.send(call);
   }
 
   /** A large value looks at its key first: the upload may be needless, and the chunks must know their expiry. */
@@ -51,13 +62,13 @@ export class Writes implements Writer {
     if (look?.isValue && (draft.flags & IF_ABSENT) !== 0) return undefined;
     // A missing key keeps the flag: without it the write would be blind, although absent copies may have a value.
     if (look?.item !== undefined && !look.isValue) draft.flags &= ~KEEP_TTL;
-    const followUp = this.#prepare(draft);
+    const followUp = this.#followUpFor(draft);
     draft.followUp = (draft.flags & (IF_ABSENT | IF_VERSION)) === 0 ? undefined : followUp;
     return this.parts.large.upload(draft);
   }
 
   /** Makes the write ask for what its follow-up needs. Undefined: the key's item does not matter. */
-  #prepare(draft: Draft): FollowUp | undefined {
+  #followUpFor(draft: Draft): FollowUp | undefined {
     const { flags } = draft;
     const opcode = draft.opcode as OpcodeWith<{ change: 'KEY' }>;
     switch (opcode) {
@@ -111,26 +122,24 @@ class Attempt implements FollowUp {
 
   run(call: Call, bytes: Buffer, at: number): Promise<unknown> {
     const { status, hints, encoding, extras, value } = readResponse(bytes, at);
-    const draft = draftOf(call);
-    draft.decoder = call.decoder;
-    draft.followUp = new Attempt(this.followUps, this.repeats + 1);
+    call.detach();
     const write: Write = {
-      draft,
-      key: draft.key as Buffer,
-      deadlineAt: call.deadlineAt,
       call,
+      key: call.key,
+      deadlineAt: call.deadlineAt,
       repeats: this.repeats,
+      followUp: new Attempt(this.followUps, this.repeats + 1),
       met: (hints & Hint.DESCRIBED) === 0 ? undefined : { encoding, bytes: Buffer.from(value) },
       meta: Buffer.from(extras),
     };
     // The node halts the write's followers in the same cases (native/server/connections/write_order.h).
-    if (status !== Status.OK || draft.opcode === Opcode.SET || write.met === undefined || headIn(write.met))
+    if (status !== Status.OK || call.opcode === Opcode.SET || write.met === undefined || headIn(write.met))
       call.marks |= Mark.HAS_STEPS;
-    if (isTake(draft)) return status === Status.OK ? this.followUps.taken(write) : this.followUps.takeIfValue(write);
+    if (isTake(call)) return status === Status.OK ? this.followUps.taken(write) : this.followUps.takeIfValue(write);
     if (status === Status.OK) return this.followUps.applied(write);
     const destination = call.pipeline?.destination;
     return this.followUps.refused(write, () => {
-      if (status !== Status.EXISTS) throw requestError(errorOf(status, '', call), draft, destination);
+      if (status !== Status.EXISTS) throw requestError(errorOf(status, '', call), call, destination);
     });
   }
 }

@@ -1,6 +1,7 @@
 /** A process or thread with real clients of any region. When it is killed, its connections close. */
 import type { Socket } from 'node:net';
 import type { Random } from '../../../rig/random.js';
+import type { Begun } from '../../../src/client/calls/call.js';
 import type { Draft } from '../../../src/client/calls/request.js';
 import { type ConnectOptions, Henge } from '../../../src/client/index.js';
 import { type LockEnvironment, realEnvironment } from '../../../src/client/locks/environment.js';
@@ -65,8 +66,10 @@ class TappedRouter extends RequestRouter {
     return { ...realEnvironment(), clientId: this.sim.host, host: this.sim.host, pid: 1 };
   }
 
-  override issue(draft: Draft): Promise<unknown> {
-    return this.sim.tap === undefined ? super.issue(draft) : this.sim.tap(draft, () => super.issue(draft));
+  override issue(draft: Draft, begun?: Begun): Promise<unknown> {
+    return this.sim.tap === undefined
+      ? super.issue(draft, begun)
+      : this.sim.tap(draft, () => super.issue(draft, begun));
   }
 }
 

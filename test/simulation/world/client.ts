@@ -1,7 +1,7 @@
 /** The real client on the virtual network. Only its sockets, its clock and its timers are replaced. */
 
 import type { Random } from '../../../rig/random.js';
-import { ResultKind } from '../../../src/client/calls/call.js';
+import { type Begun, type FrameBuffer, ResultKind } from '../../../src/client/calls/call.js';
 import { copyOfDraft, type Draft } from '../../../src/client/calls/request.js';
 import { type ConnectOptions, Henge, HengeError } from '../../../src/client/index.js';
 import { type LockEnvironment, realEnvironment } from '../../../src/client/locks/environment.js';
@@ -173,22 +173,32 @@ class SimRouter extends RequestRouter {
     return { ...realEnvironment(), clientId: name, host: name, pid: 1 };
   }
 
-  override issue(draft: Draft): Promise<unknown> {
-    if (draft.opcode === Opcode.SET || draft.opcode === Opcode.DELETE) {
-      draft.flags |= RequestFlag.WANT_META;
-      draft.resultKind = ResultKind.STORED;
-    }
-    if (typeof draft.key === 'string') draft.key = placed(draft.key);
+  override frameOf(draft: Draft): FrameBuffer {
+    return super.frameOf(adjusted(draft));
+  }
+
+  override issue(draft: Draft, begun?: Begun): Promise<unknown> {
+    adjusted(draft);
     const { world, random, client } = this.sim;
     const { mutations } = world;
     if (client.lacksLockOpcodes && featureFor(draft.opcode, draft.flags) === Feature.LOCKS) {
       return Promise.reject(new HengeError('UNSUPPORTED', 'the node is too old for this request'));
     }
-    if (String(draft.key).includes(LOCK_MARK)) return mutatedLockIssue(draft, mutations, () => super.issue(draft));
+    if (String(draft.key).includes(LOCK_MARK))
+      return mutatedLockIssue(draft, mutations, () => super.issue(draft, begun));
     const isHeld = draft.opcode !== Opcode.GET && isTagKey(draft.key) && random.chance(HELD_CHANCE);
-    if (!isHeld) return mutatedIssue(draft, mutations, () => super.issue(draft));
+    if (!isHeld) return mutatedIssue(draft, mutations, () => super.issue(draft, begun));
     const copy = copyOfDraft(draft);
     const held = new Promise((resolve) => setTimeout(resolve, random.below(HELD_MS_MAX)));
     return held.then(() => mutatedIssue(copy, mutations, () => super.issue(copy)));
   }
+}
+
+function adjusted(draft: Draft): Draft {
+  if (draft.opcode === Opcode.SET || draft.opcode === Opcode.DELETE) {
+    draft.flags |= RequestFlag.WANT_META;
+    draft.resultKind = ResultKind.STORED;
+  }
+  if (typeof draft.key === 'string') draft.key = placed(draft.key);
+  return draft;
 }

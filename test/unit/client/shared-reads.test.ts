@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { FrameBuffer } from '../../../src/client/calls/call.js';
 import { Draft } from '../../../src/client/calls/request.js';
-import { keyHashOf } from '../../../src/client/calls/shared-reads.js';
+import { keyHashAt } from '../../../src/client/calls/shared-reads.js';
 import { writeFrame } from '../../../src/client/connection/frame-writer.js';
 import { type ConnectOptions, Henge } from '../../../src/client/index.js';
 import { Opcode, RequestFlag, type RequestFrame, Status } from '../../../src/protocol/index.js';
@@ -23,9 +23,9 @@ function collidingKeys(): [string, string] {
     const key = random().toFixed(12);
     draft.key = key;
     writeFrame(buffer, draft, 1, 0);
-    const known = keys.get(keyHashOf(buffer)) ?? key;
+    const known = keys.get(keyHashAt(buffer.view, 0)) ?? key;
     if (known !== key) return [known, key];
-    keys.set(keyHashOf(buffer), key);
+    keys.set(keyHashAt(buffer.view, 0), key);
   }
 }
 

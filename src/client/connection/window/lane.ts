@@ -18,17 +18,8 @@ const SHED_LIST_MAX = 4_096;
 const GROWN_SECONDS = 3;
 const LATENCY_GAIN = 1 / 4;
 
-/** A request in line. */
-export interface Place {
-  readonly ticket: Ticket<Lane>;
-  /** Real time. */
-  readonly sinceMs: number;
-  previous: Place | undefined;
-  next: Place | undefined;
-}
-
 export class Lane {
-  first: Place | undefined = undefined;
+  first: Ticket<Lane> | undefined = undefined;
   waiting = 0;
   waitingBytes = 0;
   /** Requests in flight, their cost, and the reads among them. */
@@ -40,7 +31,7 @@ export class Lane {
   /** The real times of the last result, and of the last request that was shed. */
   progressAt = Number.NEGATIVE_INFINITY;
   shedAt = Number.NEGATIVE_INFINITY;
-  #last: Place | undefined = undefined;
+  #last: Ticket<Lane> | undefined = undefined;
   #sheddingSince = 0;
   #growth = { at: 0, waiting: 0, seconds: 0 };
 
@@ -49,24 +40,27 @@ export class Lane {
     readonly isUrgent: boolean,
   ) {}
 
-  push(place: Place): void {
-    place.ticket.lane = this;
-    place.previous = this.#last;
-    place.next = undefined;
-    if (this.#last === undefined) this.first = place;
-    else this.#last.next = place;
-    this.#last = place;
+  push(ticket: Ticket<Lane>, isFirst: boolean): void {
+    const next = isFirst ? this.first : undefined;
+    ticket.lane = this;
+    this.#link(isFirst ? undefined : this.#last, ticket);
+    this.#link(ticket, next);
     this.waiting++;
-    this.waitingBytes += place.ticket.call.bytes;
+    this.waitingBytes += ticket.call.bytes;
   }
 
-  remove({ previous, next, ticket }: Place): void {
+  remove(ticket: Ticket<Lane>): void {
+    this.#link(ticket.previous, ticket.next);
+    ticket.previous = ticket.next = undefined;
+    this.waiting--;
+    this.waitingBytes -= ticket.call.bytes;
+  }
+
+  #link(previous: Ticket<Lane> | undefined, next: Ticket<Lane> | undefined): void {
     if (previous === undefined) this.first = next;
     else previous.next = next;
     if (next === undefined) this.#last = previous;
     else next.previous = previous;
-    this.waiting--;
-    this.waitingBytes -= ticket.call.bytes;
   }
 
   measure(latencyMs: number): void {
@@ -89,8 +83,7 @@ export class Lane {
   }
 
   /** Whether the request has waited too long for a lasting overload, or its list was refused. */
-  hasWaitedOut({ ticket, sinceMs }: Place, nowMs: number): boolean {
-    const { bulk, call, deadlineMs, isUrgent } = ticket;
+  hasWaitedOut({ bulk, call, deadlineMs, isUrgent, sinceMs }: Ticket<Lane>, nowMs: number): boolean {
     if (bulk !== undefined) return bulk.isShed && call.sharers === undefined;
     if (isUrgent || call.attempts > 0 || !this.#isLasting(nowMs)) return false;
     const lastCalledAt = call.sharers === undefined ? sinceMs : call.deadlineAt - deadlineMs;
@@ -98,9 +91,9 @@ export class Lane {
   }
 
   /** A list is of use only as a whole. So it is judged when it is made, before any busy node has worked for it. */
-  refusesList({ bulk, call, deadlineMs, isUrgent }: Ticket, nowMs: number): boolean {
+  refusesList({ bulk, call, deadlineMs, isUrgent }: Ticket<Lane>, nowMs: number): boolean {
     if (bulk === undefined || !this.#isLasting(nowMs) || isUrgent || bulk.size > SHED_LIST_MAX) return false;
-    const isNew = bulk.bytes === 0 && call.attempts === 0 && bulk !== this.#last?.ticket.bulk;
+    const isNew = bulk.bytes === 0 && call.attempts === 0 && bulk !== this.#last?.bulk;
     const aheadMs = (this.latencyMs * (this.waiting + this.inFlight)) / Math.max(1, this.inFlight);
     return isNew && this.waiting > 0 && aheadMs > deadlineMs * WAIT_SHARE;
   }
@@ -110,8 +103,8 @@ export class Lane {
     const { first, waiting } = this;
     const before = this.#growth;
     if (first === undefined || nowMs < before.at + 1_000) return;
-    const isLate = nowMs - first.sinceMs > first.ticket.deadlineMs;
-    const hasGrown = waiting > before.waiting + Math.min(first.ticket.bulk?.size ?? 0, SHED_LIST_MAX) / 2;
+    const isLate = nowMs - first.sinceMs > first.deadlineMs;
+    const hasGrown = waiting > before.waiting + Math.min(first.bulk?.size ?? 0, SHED_LIST_MAX) / 2;
     this.#growth = { at: nowMs, waiting, seconds: hasGrown && nowMs < before.at + 2_000 ? before.seconds + 1 : 0 };
     if (!isLate || this.#growth.seconds < GROWN_SECONDS) return;
     this.shedAt = nowMs;

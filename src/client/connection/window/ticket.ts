@@ -22,6 +22,14 @@ export class Ticket<Lane = unknown> implements Pacing {
   isUrgent = false;
   /** Set by the window before any use. */
   lane!: Lane;
+  /** While it waits: since when, in real time, and its neighbours in the lane. */
+  sinceMs = 0;
+  previous: Ticket<Lane> | undefined = undefined;
+  next: Ticket<Lane> | undefined = undefined;
+  /** Of a waiting read: see WaitingReads. */
+  keyHash = 0;
+  /** Continues the queue of its key, if further calls wait there. */
+  onLeave: ((isSent: boolean) => void) | undefined = undefined;
   readonly fetchesValue: boolean;
 
   constructor(

@@ -1,31 +1,20 @@
 /**
  * The requests that wait for room on one connection, in their lanes.
  *
- * Lanes overtake each other, and requests of one key must not. So if a key has a waiting write, all its waiting
- * requests are in one lane: that of the most pressing one. Keys are known by their hash; a collision only costs a wait.
+ * Lanes overtake each other. That reorders no key, because a key's next call stays in its queue (order/key-queue.ts)
+ * until the request before it has left its lane. So a waiting request stands for its key.
  */
 
-import { type Call, FrameBuffer } from '../../calls/call.js';
-import { keyHashAt } from '../../calls/shared-reads.js';
-import type { Lane, Place } from './lane.js';
+import { Opcode } from '../../../protocol/index.js';
+import { type Call, FrameBuffer, Mark } from '../../calls/call.js';
+import type { Lane } from './lane.js';
 import type { Ticket } from './ticket.js';
+import type { WaitingReads } from './waiting-reads.js';
 
 /** Small frames share their memory. */
 const FRAME_BUFFER_BYTES = 64 * 1_024;
 /** Roughly the memory of a waiting request besides its frame. */
-const PLACE_BYTES = 512;
-
-interface KeyedPlace extends Place {
-  readonly hash: number;
-  /** The key's other waiting requests. */
-  earlier: KeyedPlace | undefined;
-  later: KeyedPlace | undefined;
-  /** It is a write or behind one, so all earlier ones are before it in its lane. */
-  readonly isOrdered: boolean;
-}
-
-/** A small integer, which a Map takes without an allocation. */
-const hashOf = ({ buffer, start }: Call): number => Math.imul(keyHashAt(buffer.view, start), 0x9e3779b1) >> 2;
+const TICKET_BYTES = 512;
 
 export class WaitingCalls {
   count = 0;
@@ -33,83 +22,55 @@ export class WaitingCalls {
   bulkBytes = 0;
   /** The lanes in which requests wait. */
   readonly lanes = new Set<Lane>();
-  readonly #lastOfKey = new Map<number, KeyedPlace>();
   #buffer: FrameBuffer | undefined;
 
-  /** Whether the call must go behind a waiting one. */
-  holdsUp(call: Call): boolean {
-    const last = this.count === 0 ? undefined : this.#lastOfKey.get(hashOf(call));
-    return last !== undefined && (last.isOrdered || call.isWrite);
-  }
+  constructor(private readonly reads: WaitingReads) {}
 
   /** Copies the frame, so the call's buffer may be reused. */
   add(ticket: Ticket<Lane>, sinceMs: number): void {
     const { call, bulk } = ticket;
-    const hash = hashOf(call);
-    const earlier = this.#lastOfKey.get(hash);
-    const isOrdered = call.isWrite || earlier?.isOrdered === true;
-    const place = { ticket, sinceMs, previous: undefined, next: undefined, hash, earlier, later: undefined, isOrdered };
-    if (earlier !== undefined) {
-      earlier.later = place;
-      if (isOrdered && !isMorePressing(ticket, earlier.ticket)) ticket.lane = earlier.ticket.lane;
-      if (isOrdered) this.#gather(earlier, ticket.lane);
-    }
-    this.#lastOfKey.set(hash, place);
     this.#keepFrame(call);
-    this.#enter(place, ticket.lane);
+    this.#enter(ticket, ticket.lane);
+    ticket.sinceMs = sinceMs;
     ticket.isWaiting = ticket.wasPaced = true;
+    if (call.opcode === Opcode.GET) ticket.keyHash = this.reads.add(call);
     this.count++;
     if (bulk === undefined) return;
     bulk.waiting++;
-    this.bulkBytes += call.bytes + PLACE_BYTES;
+    this.bulkBytes += call.bytes + TICKET_BYTES;
   }
 
-  remove(place: Place): void {
-    const { ticket, hash, earlier, later } = place as KeyedPlace;
-    if (earlier !== undefined) earlier.later = later;
-    if (later !== undefined) later.earlier = earlier;
-    else if (earlier === undefined) this.#lastOfKey.delete(hash);
-    else this.#lastOfKey.set(hash, earlier);
-    this.#leave(place);
+  remove(ticket: Ticket<Lane>): void {
+    const { call, bulk } = ticket;
+    this.#leave(ticket);
     ticket.isWaiting = false;
+    if (call.opcode === Opcode.GET) this.reads.delete(call, ticket.keyHash);
+    ticket.onLeave?.(false);
     this.count--;
-    if (ticket.bulk === undefined) return;
-    ticket.bulk.waiting--;
-    this.bulkBytes -= ticket.call.bytes + PLACE_BYTES;
+    if (bulk === undefined) return;
+    bulk.waiting--;
+    this.bulkBytes -= call.bytes + TICKET_BYTES;
   }
 
-  /** Moves the waiting requests of the call's key. */
-  move(call: Call, lane: Lane): void {
-    this.#gather(this.#lastOfKey.get(hashOf(call)), lane);
+  move(ticket: Ticket<Lane>, lane: Lane): void {
+    this.#leave(ticket);
+    this.#enter(ticket, lane);
   }
 
-  /** In each key's order. */
-  all(): Place[] {
-    const places: Place[] = [];
-    for (const lane of this.lanes) for (let place = lane.first; place; place = place.next) places.push(place);
-    return places;
+  all(): Ticket<Lane>[] {
+    const tickets: Ticket<Lane>[] = [];
+    for (const lane of this.lanes) for (let ticket = lane.first; ticket; ticket = ticket.next) tickets.push(ticket);
+    return tickets;
   }
 
-  #gather(last: KeyedPlace | undefined, lane: Lane): void {
-    const strays: Place[] = [];
-    for (let place = last; place !== undefined; place = place.earlier) {
-      if (place.ticket.lane !== lane) strays.push(place);
-      else if (place.isOrdered) break;
-    }
-    for (const place of strays.reverse()) {
-      this.#leave(place);
-      this.#enter(place, lane);
-    }
-  }
-
-  #enter(place: Place, lane: Lane): void {
+  #enter(ticket: Ticket<Lane>, lane: Lane): void {
     if (lane.waiting === 0) this.lanes.add(lane);
-    lane.push(place);
+    lane.push(ticket, ticket.call.is(Mark.HAS_TURN));
   }
 
-  #leave(place: Place): void {
-    const { lane } = place.ticket;
-    lane.remove(place);
+  #leave(ticket: Ticket<Lane>): void {
+    const { lane } = ticket;
+    lane.remove(ticket);
     if (lane.waiting === 0) this.lanes.delete(lane);
   }
 
@@ -127,8 +88,4 @@ export class WaitingCalls {
     call.start = buffer.end;
     buffer.end += bytes;
   }
-}
-
-function isMorePressing(ticket: Ticket<Lane>, than: Ticket<Lane>): boolean {
-  return ticket.lane.isBulk === than.lane.isBulk ? 2 * ticket.deadlineMs < than.deadlineMs : than.lane.isBulk;
 }

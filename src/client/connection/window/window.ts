@@ -15,14 +15,15 @@ import type { Deadlines } from '../../base/deadlines.js';
 import { HengeError } from '../../base/errors.js';
 import { reservedKey } from '../../base/reserved.js';
 import { queueMicrotask } from '../../base/timers.js';
-import { type Bulk, type Call, Mark } from '../../calls/call.js';
+import { type Bulk, type Call, Mark, type Queued } from '../../calls/call.js';
 import { deadlineError, shedError } from '../../calls/response.js';
 import type { SizesByPrefix } from '../../calls/value-sizes.js';
 import type { Vitals } from '../health.js';
-import { Lane, type Place } from './lane.js';
+import { Lane } from './lane.js';
 import { StandingQueue } from './standing-queue.js';
 import { Ticket, URGENT_LANE } from './ticket.js';
 import { WaitingCalls } from './waiting-calls.js';
+import type { WaitingReads } from './waiting-reads.js';
 import { IDLE_MS, WindowSize } from './window-size.js';
 
 /** A pipeline, as its window sees it. */
@@ -41,6 +42,7 @@ export interface WindowSettings {
   readonly inFlightMax: number;
   readonly unsentBytesMax: number;
   readonly sizes: SizesByPrefix;
+  readonly waitingReads: WaitingReads;
 }
 
 /** An overload is over when no call has waited or been slow for this share of its deadline, or for this time. */
@@ -69,7 +71,7 @@ export class Window {
   isEngaged = false;
   /** Reads in flight that were admitted. */
   reads = 0;
-  readonly waiting = new WaitingCalls();
+  readonly waiting: WaitingCalls;
   readonly #size = new WindowSize();
   readonly #lanes = new Map<number, Lane>();
   /** A node can hold writes back, and serve reads at once. */
@@ -92,7 +94,9 @@ export class Window {
     private readonly sender: Sender,
     private readonly settings: WindowSettings,
     private readonly deadlines: Deadlines,
-  ) {}
+  ) {
+    this.waiting = new WaitingCalls(settings.waitingReads);
+  }
 
   get isOverloaded(): boolean {
     return this.#size.isOverloaded;
@@ -102,12 +106,12 @@ export class Window {
   admit(call: Call, bulk: Bulk | undefined, deadlineMs: number, steadyMs: number): boolean {
     if (this.#isLight(call, bulk, steadyMs)) return true;
     if (this.isOverloaded) this.#endOverloadIfCalm(steadyMs);
-    const isHeldUp = isKeyed(call.opcode) && this.waiting.holdsUp(call);
-    if (!isKeyed(call.opcode) || (bulk === undefined && !isHeldUp && !this.isOverloaded)) return true;
+    if (!isKeyed(call.opcode) || (bulk === undefined && !this.isOverloaded)) return true;
     const ticket = this.#ticketFor(call, bulk, deadlineMs);
+    call.pacing = ticket;
     if (this.#cost + this.waiting.count === 0 && !this.isOverloaded) this.#reopen(ticket, steadyMs);
     const { lane } = ticket;
-    if (!isHeldUp && !this.#mayBeShed(ticket) && lane.waiting === 0 && this.#hasRoom(ticket, steadyMs)) return true;
+    if (!this.#mayBeShed(ticket) && lane.waiting === 0 && this.#hasRoom(ticket, steadyMs)) return true;
     const nowMs = this.deadlines.now();
     if (bulk !== undefined && lane.refusesList(ticket, nowMs)) {
       bulk.isShed = true;
@@ -129,7 +133,7 @@ export class Window {
     const { sizes } = bulk;
     const { inFlight } = this.sender;
     if (sizes.meanBytes > SMALL_BYTES || steadyMs - this.#usedAt >= IDLE_MS) return false;
-    if (inFlight >= sizes.lightReadsMax(steadyMs)) return false;
+    if (inFlight >= sizes.lightReadsMax(steadyMs) || this.sender.isCrowded) return false;
     this.#isFilledByLight ||= inFlight * sizes.meanBytes >= this.#size.bytes;
     return inFlight * sizes.meanBytes < this.#size.bytes;
   }
@@ -186,19 +190,27 @@ export class Window {
     if (this.isOverloaded && bulk && bulk.size * expectedBytes < PROGRESS_BYTES) bulk.renewsDeadlines = false;
   }
 
-  /** Lets a bulk call's request go ahead of its list, because another call waits for it. */
-  expedite(call: Call): void {
-    if (!call.pacing?.isWaiting || !ticketOf(call).lane.isBulk) return;
-    this.waiting.move(call, this.#laneOf(URGENT_LANE, false));
+  /** The waiting request holds the queue of its key. The key waits in the lane of its most pressing call. */
+  holds(call: Call, behind: readonly Queued[], onLeave: (isSent: boolean) => void): void {
+    const ticket = ticketOf(call);
+    ticket.onLeave = onLeave;
+    const pressing = behind.find(({ request, deadlineMs }) =>
+      ticket.lane.isBulk === (request.pacing?.bulk !== undefined)
+        ? 2 * deadlineMs < ticket.deadlineMs
+        : ticket.lane.isBulk,
+    );
+    const lane = pressing && this.#ticketFor(pressing.request, pressing.request.pacing?.bulk, pressing.deadlineMs).lane;
+    if (lane === undefined || lane === ticket.lane) return;
+    this.waiting.move(ticket, lane);
     this.#sendSoon();
   }
 
   /** Removes and returns the calls that wait. */
   withdraw(): Call[] {
-    return this.waiting.all().flatMap((place) => {
-      const { call } = place.ticket;
+    return this.waiting.all().flatMap((ticket) => {
+      const { call } = ticket;
       this.renew(call);
-      this.waiting.remove(place);
+      this.waiting.remove(ticket);
       return call.isSettled ? [] : call;
     });
   }
@@ -233,7 +245,7 @@ export class Window {
       if (call === undefined || !isKeyed(call.opcode)) continue;
       if (this.#queueOf(call) === queue) queued++;
       const isWhole = call.pacing === undefined && call.attempts === 0 && !call.isPart && !call.is(Mark.SHORTENED);
-      if (isWhole) deadlineMs = Math.min(deadlineMs, call.deadlineAt - call.sentAt);
+      if (isWhole) deadlineMs = Math.min(deadlineMs, call.deadlineMs);
     }
     const isLasting = queue.lateForMs > LASTING.deadlines * deadlineMs;
     return queue.msBehind(queued) >= (isLasting ? LASTING.share : 1) * deadlineMs;
@@ -266,7 +278,6 @@ export class Window {
     ticket.lane = this.#laneOf(ticket.laneId, bulk !== undefined);
     // A lane that begins in an overload would take the queue for its base.
     if (this.isOverloaded && ticket.lane.baseMs === Infinity) ticket.lane.baseMs = this.#queueOf(call).baseMs;
-    call.pacing = ticket;
     return ticket;
   }
 
@@ -294,7 +305,9 @@ export class Window {
     this.#overloadedAt = steadyMs;
     for (const call of calls) {
       if (call === undefined || call.pacing !== undefined || !isKeyed(call.opcode)) continue;
-      this.#ticketFor(call, undefined, call.deadlineAt - call.sentAt).lane.latencyMs = 0;
+      const ticket = this.#ticketFor(call, undefined, call.deadlineMs);
+      ticket.lane.latencyMs = 0;
+      call.pacing = ticket;
       this.charge(call);
     }
   }
@@ -329,7 +342,7 @@ export class Window {
     const { lane } = ticket;
     if (this.sender.inFlight >= this.settings.inFlightMax) return false;
     if (lane.cost === 0 || !(lane.isBulk || this.isOverloaded)) return true;
-    if (lane.isBulk && lane.waiting > 0 && this.sender.isCrowded) return false;
+    if (lane.isBulk && this.sender.isCrowded) return false;
     if (lane.isBulk && lane.reads >= ticket.sizes.readsMax(this.#size.roundTripMs, steadyMs)) return false;
     const sharers = lane.isUrgent ? 1 : this.waiting.lanes.size + +(lane.waiting === 0);
     return lane.cost + ticket.expectedBytes <= Math.max(LANE_BYTES_MIN, this.#size.bytes / sharers);
@@ -346,10 +359,10 @@ export class Window {
     const nowMs = this.deadlines.now();
     const steadyMs = this.deadlines.steady.at(nowMs);
     for (const lane of [...this.waiting.lanes]) {
-      if (!lane.isBulk) this.#noteTrouble(CALM_SHARE * (lane.first?.ticket.deadlineMs ?? 0), steadyMs);
-      for (let place = lane.first; place !== undefined; place = lane.first) {
-        if (this.#isTooLong(lane) || (lane.hasWaitedOut(place, nowMs) && this.#isSound)) this.#shed(place, nowMs);
-        else if (this.#hasRoom(place.ticket, steadyMs)) this.#send(place, nowMs);
+      if (!lane.isBulk) this.#noteTrouble(CALM_SHARE * (lane.first?.deadlineMs ?? 0), steadyMs);
+      for (let ticket = lane.first; ticket !== undefined; ticket = lane.first) {
+        if (this.#isTooLong(lane) || (lane.hasWaitedOut(ticket, nowMs) && this.#isSound)) this.#shed(ticket, nowMs);
+        else if (this.#hasRoom(ticket, steadyMs)) this.#send(ticket, nowMs);
         else break;
       }
     }
@@ -357,19 +370,21 @@ export class Window {
 
   /** Bulk calls bound their own memory. */
   #isTooLong({ isBulk, waiting, waitingBytes, first }: Lane): boolean {
-    if (isBulk || waiting === 1 || first?.ticket.bulk !== undefined) return false;
+    if (isBulk || waiting === 1 || first?.bulk !== undefined) return false;
     return waiting > this.settings.inFlightMax || waitingBytes > this.settings.unsentBytesMax;
   }
 
-  #send(place: Place, nowMs: number): void {
-    const { call, lane, bulk, isUrgent } = place.ticket;
+  #send(ticket: Ticket<Lane>, nowMs: number): void {
+    const { call, lane, bulk, isUrgent } = ticket;
     this.renew(call);
     const msLeft = this.deadlines.msLeft(call.deadlineAt, nowMs);
-    if (msLeft <= 0) this.#failLate(place, nowMs);
-    else if (this.isOverloaded && !bulk && !isUrgent && msLeft < lane.neededMs(nowMs)) this.#shed(place, nowMs);
+    if (msLeft <= 0) this.#failLate(ticket, nowMs);
+    else if (this.isOverloaded && !bulk && !isUrgent && msLeft < lane.neededMs(nowMs)) this.#shed(ticket, nowMs);
     else {
-      this.waiting.remove(place);
-      if (!call.isSettled) this.sender.sendWaiting(call);
+      this.waiting.remove(ticket);
+      if (call.isSettled) return;
+      this.sender.sendWaiting(call);
+      ticket.onLeave?.(true);
     }
   }
 
@@ -378,33 +393,32 @@ export class Window {
     this.#sendSoon();
     if (nowMs < this.#sweepAt) return;
     this.#sweepAt = nowMs + this.waiting.count / SWEPT_PER_MS_MAX;
-    for (const place of this.waiting.all()) {
-      const { ticket } = place;
+    for (const ticket of this.waiting.all()) {
       const { call } = ticket;
-      if (ticket.isWaiting && this.#isSound && ticket.lane.hasWaitedOut(place, nowMs)) this.#shed(place, nowMs);
+      if (ticket.isWaiting && this.#isSound && ticket.lane.hasWaitedOut(ticket, nowMs)) this.#shed(ticket, nowMs);
       if (!ticket.isWaiting || call.deadlineAt > nowMs) continue;
       this.renew(call);
-      if (this.sender.isOverdue(call.deadlineAt)) this.#failLate(place, nowMs);
+      if (this.sender.isOverdue(call.deadlineAt)) this.#failLate(ticket, nowMs);
     }
   }
 
-  #failLate(place: Place, nowMs: number): void {
-    const { call, bulk, lane } = place.ticket;
+  #failLate(ticket: Ticket<Lane>, nowMs: number): void {
+    const { call, bulk, lane } = ticket;
     if (bulk === undefined && this.#isSound) {
-      this.#shed(place, nowMs);
+      this.#shed(ticket, nowMs);
       return;
     }
-    if (lane.progressAt > place.sinceMs && this.#isSound) lane.noteShed(nowMs);
+    if (lane.progressAt > ticket.sinceMs && this.#isSound) lane.noteShed(nowMs);
     this.#lateError ??= new HengeError('DEADLINE', 'the deadline passed behind other requests; this one was not sent');
-    this.waiting.remove(place);
+    this.waiting.remove(ticket);
     const error = this.#isSound ? this.#lateError : deadlineError(call, true, this.sender.lostBy);
     // The caller of a list sees only the first error, and those of its requests in flight say more.
     queueMicrotask(() => call.fail(error));
   }
 
-  #shed(place: Place, nowMs: number): void {
-    const { call, bulk, lane } = place.ticket;
-    this.waiting.remove(place);
+  #shed(ticket: Ticket<Lane>, nowMs: number): void {
+    const { call, bulk, lane } = ticket;
+    this.waiting.remove(ticket);
     if (bulk === undefined) {
       lane.noteShed(nowMs);
       // Shedding empties the line, which is no sign of calm.

@@ -6,10 +6,9 @@
  *   an equal request, as of a hot counter      The two swap callers: the earlier caller gets the earlier result
  */
 
-import { Opcode, REQUEST_HEADER_BYTES, RequestFlag } from '../../../protocol/index.js';
-import type { Call } from '../../calls/call.js';
-import type { Draft } from '../../calls/request.js';
-import { isBlind, type StartedWrite, signatureOf } from '../started-write.js';
+import { Opcode, RequestFlag } from '../../protocol/index.js';
+import type { Call } from '../calls/call.js';
+import { type Candidate, isBlind, type Place, signatureOf } from './place.js';
 
 const { LEVEL_MASK, LOCAL } = RequestFlag;
 
@@ -17,25 +16,23 @@ export class Overtaking {
   readonly #supersedes: boolean;
   #supersededBefore = 0;
 
-  constructor(first: StartedWrite) {
+  constructor(first: Place) {
     this.#supersedes = first.opcode === Opcode.SET && isBlind(first);
   }
 
-  admits(draft: Draft, last: StartedWrite): boolean {
-    const { flags, value, extrasView, extrasBytes } = draft;
+  admits(request: Candidate, last: Place): boolean {
+    const { flags } = request;
     if (this.#supersedes) {
       // It must reach all copies and regions that the last write would.
       const reaches = (flags & LEVEL_MASK) >= (last.flags & LEVEL_MASK) && (flags & LOCAL) <= (last.flags & LOCAL);
-      return reaches && isBlind(draft);
+      return reaches && isBlind(request);
     }
-    if (last.signature !== signatureOf(draft) || value !== undefined) return false;
-    const { buffer, start } = last.call as Call;
-    for (let at = 0; at < extrasBytes; at += 4)
-      if (buffer.view.getInt32(start + REQUEST_HEADER_BYTES + at, true) !== extrasView.getInt32(at, true)) return false;
-    return true;
+    if (last.signature !== signatureOf(request) || request.value !== undefined) return false;
+    const { extras } = last;
+    return extras.compare(request.extras, 0, extras.length) === 0;
   }
 
-  endIfSuperseded(write: StartedWrite): boolean {
+  endIfSuperseded(write: Place): boolean {
     if (write.position >= this.#supersededBefore) return false;
     write.call?.succeed(resultOf(write));
     return true;
@@ -45,11 +42,7 @@ export class Overtaking {
    * For a write that has its response. Returns the write that ends with it, and its result. `first` is the key's first
    * write, if any was refused.
    */
-  repair(
-    write: StartedWrite,
-    value: unknown,
-    first: StartedWrite | undefined,
-  ): { write: StartedWrite; value: unknown } | undefined {
+  repair(write: Place, value: unknown, first: Place | undefined): { write: Place; value: unknown } | undefined {
     const { state, previous, position } = write;
     if (state !== 'sent' || previous === undefined) return undefined;
     if (!this.#supersedes) return first && { write: swapWithRefused(write, first), value };
@@ -61,13 +54,13 @@ export class Overtaking {
 }
 
 /** The result of a blind write without a response: that of a delete follows from the write before it. */
-const resultOf = ({ opcode, isBehindSet }: StartedWrite): boolean | undefined =>
+const resultOf = ({ opcode, isBehindSet }: Place): boolean | undefined =>
   opcode === Opcode.SET ? undefined : isBehindSet;
 
 /** Gives the call that has its response to the earliest write that was refused, and returns that write. */
-function swapWithRefused(write: StartedWrite, first: StartedWrite): StartedWrite {
+function swapWithRefused(write: Place, first: Place): Place {
   let other = first;
-  while (other !== write && !other.isRefused) other = other.next as StartedWrite;
+  while (other !== write && !other.isRefused) other = other.next as Place;
   if (other === write) return write;
   const [responded, refused] = [write.call as Call, other.call as Call];
   responded.swapCallers(refused);

@@ -9,16 +9,16 @@
  *   calls behind a set or delete the last state (folding.ts)
  */
 
-import { Opcode, RequestFlag, type Version } from '../../../protocol/index.js';
-import { HengeError, type HengeErrorCode } from '../../base/errors.js';
-import type { Fifo } from '../../base/fifo.js';
-import { ResultKind } from '../../calls/call.js';
-import { CREATED_TTL_AT, DELTA_AT, INITIAL_AT } from '../../calls/extras.js';
-import { copyOfDraft, type Draft } from '../../calls/request.js';
-import { type Count, safeNumber } from '../../calls/response.js';
-import { hasWrapper } from '../../codec/codec.js';
-import { fail, type Waiter } from '../waiter.js';
-import { beginsFold, type Coalesced, fold, isFoldable } from './folding.js';
+import { Opcode, RequestFlag, type Version } from '../../protocol/index.js';
+import { HengeError, type HengeErrorCode } from '../base/errors.js';
+import type { Fifo } from '../base/fifo.js';
+import { ResultKind } from '../calls/call.js';
+import { CREATED_TTL_AT, DELTA_AT, INITIAL_AT } from '../calls/extras.js';
+import type { Draft } from '../calls/request.js';
+import { type Count, safeNumber } from '../calls/response.js';
+import { hasWrapper } from '../codec/codec.js';
+import { beginsFold, type Coalesced, draftFor, fold, isFoldable } from './folding.js';
+import type { Place } from './place.js';
 
 const { IF_ABSENT, IF_VERSION, KEEP_TTL, LEVEL_MASK, NO_CREATE } = RequestFlag;
 /** The limits of one run. So many safe integers cannot overflow 64 bits, and the bytes fit the usual `--max-value`. */
@@ -33,91 +33,89 @@ const SIZE_FAILURES: readonly HengeErrorCode[] = ['OVERFLOW', 'VALUE_TOO_LARGE',
 
 /** Waiting calls, and the request that stands for them. */
 export interface Run extends Coalesced {
-  readonly waiters: readonly Waiter[];
+  readonly places: readonly Place[];
 }
 
 /** The run that begins with the first waiting write, if there is one. */
-export function runOf(waiters: Fifo<Waiter>, nowMs: number, valueBytesMax: number): Run | undefined {
-  const { draft: first, sinceMs } = waiters.first as Waiter;
+export function runOf(waiting: Fifo<Place>, nowMs: number): Run | undefined {
+  const first = waiting.first as Place;
   // A read may see later writes. It does so here only if the queue would otherwise fall behind.
-  const isLagging = nowMs - sinceMs > first.deadlineMs * LAG_SHARE;
-  const isLong = isLagging || waiters.peak > SHORT;
-  const mayPass = (draft: Draft, isExpirySeen: boolean): boolean =>
-    draft.opcode === Opcode.GET ? isLagging : isLong && !isExpirySeen && commutes(first, draft);
-  const select = (joins: (first: Draft, later: Draft) => boolean): Waiter[] => {
-    const run: Waiter[] = [];
+  const isLagging = first.deadlineAt - nowMs < first.deadlineMs * (1 - LAG_SHARE);
+  const isLong = isLagging || waiting.peak > SHORT;
+  const mayPass = (place: Place, isExpirySeen: boolean): boolean =>
+    place.opcode === Opcode.GET ? isLagging : isLong && !isExpirySeen && commutes(first, place);
+  const select = (joins: (first: Place, later: Place) => boolean): Place[] => {
+    const run: Place[] = [];
     let isExpirySeen = false;
-    for (const waiter of candidatesIn(waiters, valueBytesMax)) {
-      if (waiter.draft === first || joins(first, waiter.draft)) run.push(waiter);
-      else if (!mayPass(waiter.draft, isExpirySeen)) break;
-      else isExpirySeen ||= readsValueWithExpiry(waiter.draft);
+    for (const place of candidatesIn(waiting)) {
+      if (place === first || joins(first, place)) run.push(place);
+      else if (!mayPass(place, isExpirySeen)) break;
+      else isExpirySeen ||= readsValueWithExpiry(place);
     }
     return run;
   };
   const foldable = isLong && beginsFold(first) ? select(isFoldable) : [];
-  const folded = foldable.length > 1 ? fold(foldable.map(({ draft }) => draft)) : undefined;
-  if (folded !== undefined && folded.count > 1) return { ...folded, waiters: foldable.slice(0, folded.count) };
+  const folded = foldable.length > 1 ? fold(foldable) : undefined;
+  if (folded !== undefined && folded.count > 1) return { ...folded, places: foldable.slice(0, folded.count) };
   const alike = select(canCoalesce);
-  return alike.length > 1 ? { ...coalesce(alike.map(({ draft }) => draft)), waiters: alike } : undefined;
+  return alike.length > 1 ? { ...coalesce(alike), places: alike } : undefined;
 }
 
-/** The first waiters, up to one that needs a request or a deadline of its own. */
-function* candidatesIn(waiters: Fifo<Waiter>, valueBytesMax: number): Generator<Waiter> {
-  const { deadlineMs } = (waiters.first as Waiter).draft;
+/** The first waiting calls, up to one that needs a request or a deadline of its own. */
+function* candidatesIn(waiting: Fifo<Place>): Generator<Place> {
+  const { deadlineMs } = waiting.first as Place;
   let [looks, appendedBytes] = [0, 0];
-  for (const waiter of waiters) {
-    const { draft, state, signal, steps } = waiter;
-    if (state === 'gone') continue;
-    const bytes =
-      typeof draft.value === 'string' || typeof draft.value === 'object' ? Buffer.byteLength(draft.value) : 0;
-    if (draft.opcode === Opcode.APPEND) appendedBytes += bytes;
-    if (++looks > RUN_MAX.writes || appendedBytes > RUN_MAX.appendedBytes || bytes > valueBytesMax) return;
-    if (state !== 'ready' || signal?.aborted || steps?.madeAs !== undefined || draft.deadlineMs < deadlineMs) return;
-    yield waiter;
+  for (const place of waiting) {
+    const { state, signal, steps, draft } = place;
+    if (state === 'ended') continue;
+    if (place.opcode === Opcode.APPEND) appendedBytes += place.request.valueBytes;
+    if (++looks > RUN_MAX.writes || appendedBytes > RUN_MAX.appendedBytes || draft !== undefined) return;
+    if (state !== 'ready' || place.clear !== undefined || signal?.aborted || steps?.madeAs !== undefined) return;
+    if (place.deadlineMs < deadlineMs) return;
+    yield place;
   }
 }
 
 /** Resolves to the first write's result, and settles the others. They keep their places if nothing was done. */
 export async function issueRun(
-  { waiters, draft, resultOf }: Run,
+  { places, draft, resultOf }: Run,
+  issueFirst: () => Promise<unknown>,
   issue: (draft: Draft) => Promise<unknown>,
 ): Promise<unknown> {
-  const [first, ...others] = waiters as [Waiter, ...Waiter[]];
-  draft.deadlineMs = first.draft.deadlineMs;
-  draft.marks = first.draft.marks;
-  for (const waiter of others) waiter.state = 'coalesced';
+  const [first, ...others] = places as [Place, ...Place[]];
+  const isWrapperIfAbsent =
+    first.opcode === Opcode.SET && (first.flags & IF_ABSENT) !== 0 && hasWrapper(first.encoding);
+  for (const place of others) place.state = 'coalesced';
   let response: unknown;
   try {
-    response = await issue(draft);
+    response = await (draft === undefined ? issueFirst() : issue(draft));
   } catch (error) {
     restore(others);
-    if (draft === first.draft || !(error instanceof HengeError)) throw error;
-    if (SIZE_FAILURES.includes(error.code)) return issue(first.draft);
+    if (draft === undefined || !(error instanceof HengeError)) throw error;
+    if (SIZE_FAILURES.includes(error.code)) return issueFirst();
     if (error.maybeApplied || !error.retryable)
-      for (const waiter of others) if (waiter.draft.opcode !== Opcode.GET) fail(waiter, error);
+      for (const place of others) if (place.opcode !== Opcode.GET) place.reject(error);
     throw error;
   }
   // A value with an old stamp is missing although it was stored, so the others must ask for themselves.
-  if (draft.opcode === Opcode.SET && (draft.flags & IF_ABSENT) !== 0 && hasWrapper(draft.encoding) && response) {
+  if (isWrapperIfAbsent && response) {
     restore(others);
     return response;
   }
-  for (const [at, waiter] of others.entries()) {
-    waiter.state = 'gone';
-    waiter.resolve(Promise.resolve().then(() => resultOf(response, at + 1)));
-  }
+  for (const [at, place] of others.entries())
+    if (place.state === 'coalesced') place.resolve(Promise.resolve().then(() => resultOf(response, at + 1)));
   return resultOf(response, 0);
 }
 
-function restore(waiters: readonly Waiter[]): void {
-  for (const waiter of waiters) if (waiter.state === 'coalesced') waiter.state = 'ready';
+function restore(places: readonly Place[]): void {
+  for (const place of places) if (place.state === 'coalesced') place.state = 'ready';
 }
 
 /** Whether `later` can join a run that begins with `first`. */
-function canCoalesce(first: Draft, later: Draft): boolean {
-  const { opcode, flags, extras, extrasBytes } = first;
+function canCoalesce(first: Place, later: Place): boolean {
+  const { opcode, flags, extras } = first;
   if (opcode !== later.opcode || !coversFlagsOf(first, later)) return false;
-  const isEqualFrom = (at: number): boolean => extras.compare(later.extras, at, extrasBytes, at, extrasBytes) === 0;
+  const isEqualFrom = (at: number): boolean => extras.subarray(at).equals(later.extras.subarray(at));
   switch (opcode) {
     case Opcode.INCREMENT:
       return (
@@ -141,7 +139,7 @@ function canCoalesce(first: Draft, later: Draft): boolean {
 }
 
 /** Whether a request with the first write's flags gives the later one all that it asks for. */
-function coversFlagsOf({ opcode, flags, deadlineMs }: Draft, later: Draft): boolean {
+function coversFlagsOf({ opcode, flags, deadlineMs }: Place, later: Place): boolean {
   if (flags === later.flags) return true;
   const [level, laterLevel] = [flags & LEVEL_MASK, later.flags & LEVEL_MASK];
   if (flags - level !== later.flags - laterLevel || level === 0 || laterLevel === 0) return false;
@@ -153,33 +151,34 @@ function coversFlagsOf({ opcode, flags, deadlineMs }: Draft, later: Draft): bool
 }
 
 /** Whether a run may pass a touch: it leaves the key present, and neither changes nor reports its expiry later. */
-function commutes({ opcode, flags }: Draft, passed: Draft): boolean {
+function commutes({ opcode, flags }: Place, passed: Place): boolean {
   const isCreating =
     (opcode === Opcode.INCREMENT || opcode === Opcode.APPEND) && (flags & (NO_CREATE | RequestFlag.WANT_META)) === 0;
   return isCreating && passed.opcode === Opcode.TOUCH;
 }
 
 /** If such a read sees a later write, it must also see the touches before that write. */
-const readsValueWithExpiry = ({ opcode, resultKind }: Draft): boolean =>
+const readsValueWithExpiry = ({ opcode, resultKind }: Place): boolean =>
   opcode === Opcode.GET && resultKind === ResultKind.ENTRY;
 
-function coalesce(drafts: readonly Draft[]): Coalesced {
-  const first = drafts[0] as Draft;
-  if (first.opcode === Opcode.INCREMENT) return sumOf(drafts, copyOfDraft(first));
-  if (first.opcode === Opcode.APPEND) return concatenationOf(drafts, copyOfDraft(first));
+function coalesce(places: readonly Place[]): Coalesced {
+  const [first, last] = [places[0] as Place, places.at(-1) as Place];
+  if (first.opcode === Opcode.INCREMENT) return sumOf(places, draftFor(first));
+  if (first.opcode === Opcode.APPEND) return concatenationOf(places, draftFor(first));
   if (first.opcode === Opcode.DELETE || (first.flags & (IF_ABSENT | IF_VERSION)) !== 0)
-    return { draft: first, resultOf: (response, at) => (at === 0 ? response : undefined) };
-  const draft = copyOfDraft(drafts.at(-1) as Draft);
+    return { draft: undefined, resultOf: (response, at) => (at === 0 ? response : undefined) };
+  const draft = draftFor(last);
+  draft.value = last.value;
   // A missing key gets the time to live of the first set.
   if (first.opcode === Opcode.SET) draft.extras.set(first.extras);
   return { draft, resultOf: (response) => response };
 }
 
-const isSmall = ({ extras }: Draft): boolean =>
+const isSmall = ({ extras }: Place): boolean =>
   [DELTA_AT, INITIAL_AT].every((at) => Number.isSafeInteger(Number(extras.readBigInt64LE(at))));
 
-function sumOf(drafts: readonly Draft[], draft: Draft): Coalesced {
-  const later = laterSumsOf(drafts.map(({ extras }) => extras.readBigInt64LE(DELTA_AT)));
+function sumOf(places: readonly Place[], draft: Draft): Coalesced {
+  const later = laterSumsOf(places.map(({ extras }) => extras.readBigInt64LE(DELTA_AT)));
   for (const at of [DELTA_AT, INITIAL_AT])
     draft.extras.writeBigInt64LE(draft.extras.readBigInt64LE(at) + (later[0] as bigint), at);
   draft.resultKind = ResultKind.BIGINT_COUNT;
@@ -187,11 +186,11 @@ function sumOf(drafts: readonly Draft[], draft: Draft): Coalesced {
   const resultOf = (response: unknown, index: number): unknown => {
     if (response === undefined) return undefined;
     const total = response as Count<bigint>;
-    const { resultKind } = drafts[index] as Draft;
+    const { resultKind } = places[index] as Place;
     const count = total.value - (later[index] as bigint);
     const value = resultKind === ResultKind.NUMBER || resultKind === ResultKind.COUNT ? safeNumber(count) : count;
     if (resultKind === ResultKind.NUMBER || resultKind === ResultKind.BIGINT) return value;
-    return { ...total, value, version: index === drafts.length - 1 ? total.version : outdated(total.version) };
+    return { ...total, value, version: index === places.length - 1 ? total.version : outdated(total.version) };
   };
   return { draft, resultOf };
 }
@@ -200,8 +199,8 @@ function sumOf(drafts: readonly Draft[], draft: Draft): Coalesced {
 const outdated = (version: Version): Version =>
   (BigInt(`0x${version}`) - 0x1_0000n).toString(16).padStart(version.length, '0') as Version;
 
-function concatenationOf(drafts: readonly Draft[], draft: Draft): Coalesced {
-  const parts = drafts.map(({ value }) => (typeof value === 'string' ? Buffer.from(value) : (value as Uint8Array)));
+function concatenationOf(places: readonly Place[], draft: Draft): Coalesced {
+  const parts = places.map(({ value }) => value as Buffer);
   const later = laterSumsOf(parts.map(({ length }) => BigInt(length)));
   draft.value = Buffer.concat(parts);
   return { draft, resultOf: (length, at) => (length === undefined ? undefined : Number(length) - Number(later[at])) };
