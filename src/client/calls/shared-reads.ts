@@ -7,6 +7,9 @@
  * The table is not a Map, because nearly all reads are distinct: entries are places in arrays, and are dropped
  * together when the newest one is sent.
  *
+ * Reads of tags' markers and clocks are found by name instead, and their callers share what was made of the response.
+ * That saves each of them a key, a frame and a promise.
+ *
  * The request has the latest deadline of its callers. Callers with an earlier one leave when it passes. A
  * request that waits for the window is shared only with callers that would wait in the same way.
  */
@@ -23,6 +26,21 @@ const BUCKET_BITS = 13;
 /** Callers of one request, as many as a node may have requests in flight. Further ones begin another request. */
 const SHARERS_MAX = 65_536;
 
+/** A named read has the deadline of its first caller, so that of the others may differ by this at most. */
+const DEADLINE_SLACK_MS = 20;
+
+export interface NamedRead {
+  readonly scope: string;
+  readonly name: string;
+  readonly level: number;
+  readonly deadlineAt: number;
+}
+
+interface Named extends NamedRead {
+  readonly call: Call;
+  readonly shared: unknown;
+}
+
 type Joining = Pick<Draft, 'opcode' | 'flags' | 'encoding' | 'resultKind' | 'deadlineMs' | 'bulk'>;
 
 export class SharedReads {
@@ -35,6 +53,8 @@ export class SharedReads {
   /** Hash of the request that `join` saw last, and whether it may be shared. */
   #hash = 0;
   #isShareable = false;
+  /** By scope and name. */
+  #named: Map<string, Map<string, Named>> | undefined;
   /** Requests whose callers have different deadlines, by their lists of sharers. */
   readonly #uneven = new Map<Sharer[], Call>();
 
@@ -88,7 +108,7 @@ export class SharedReads {
   /** Takes the call that was made of the draft that `join` saw last. Hot path: five stores. */
   add(call: Call): void {
     if (!this.#isShareable) return;
-    if (this.#count === ENTRIES_MAX) this.reset();
+    if (this.#count === ENTRIES_MAX) this.#resetEntries();
     const entry = ++this.#count;
     const bucket = bucketOf(this.#hash);
     this.#calls[entry] = call;
@@ -109,8 +129,33 @@ export class SharedReads {
     });
   }
 
+  /** What `addNamed` got for an equal read that has not left. Hot path: two lookups. */
+  findNamed(scope: string, name: string, level: number, deadlineAt: number): unknown {
+    const known = this.#named?.get(scope)?.get(name);
+    const isEqual = known?.level === level && Math.abs(known.deadlineAt - deadlineAt) <= DEADLINE_SLACK_MS;
+    return isEqual && known.call.isUnsent ? known.shared : undefined;
+  }
+
+  /** `read` issues the request. Returns what that has made of it. */
+  addNamed<T>({ scope, name, level, deadlineAt }: NamedRead, read: (begun: Begun) => T): T {
+    let call: Call | undefined;
+    const shared = read((serving) => {
+      call = serving;
+    });
+    if (call === undefined) return shared;
+    this.#named ??= new Map();
+    const ofScope = this.#named.get(scope) ?? new Map();
+    this.#named.set(scope, ofScope.set(name, { scope, name, level, deadlineAt, call, shared }));
+    return shared;
+  }
+
   /** Later reads share no request with earlier ones. */
   reset(): void {
+    this.#named = undefined;
+    this.#resetEntries();
+  }
+
+  #resetEntries(): void {
     if (this.#count === 0) return;
     for (let entry = this.#count; entry > 0; entry--) {
       this.#heads[bucketOf(this.#hashes[entry] as number)] = 0;
@@ -122,6 +167,7 @@ export class SharedReads {
 
   /** Fails the callers whose deadlines have passed, and lets go of finished calls with their values. */
   sweep(): void {
+    this.#named = undefined;
     this.#dropSent();
     for (const [sharers, call] of this.#uneven) {
       let kept = 0;
@@ -135,7 +181,7 @@ export class SharedReads {
   }
 
   #dropSent(): void {
-    if (this.#count > 0 && !(this.#calls[this.#count] as Call).isUnsent) this.reset();
+    if (this.#count > 0 && !(this.#calls[this.#count] as Call).isUnsent) this.#resetEntries();
   }
 }
 

@@ -39,7 +39,7 @@ export const NO_LEASE: Lease = { isTaken: false, condition: undefined };
 
 /** A read of the key, as far as tags depend on it. */
 export interface KeyRead {
-  /** The value of `LoadStamps.sent` when it began. */
+  /** The result of `LoadStamps.sentIn` when it began. */
   readonly sentBefore: number;
   /** The reads of the markers of the call's tags. */
   readonly markers: TagRead[] | undefined;
@@ -321,7 +321,7 @@ export class Fill implements Batched {
 
 /** For a read of the key that begins now. */
 export const nextRead = ({ tags }: FillBase, task: Task): KeyRead => ({
-  sentBefore: tags.loadStamps.sent,
+  sentBefore: tags.loadStamps.sentIn(task.scope),
   markers: task.tags && [],
 });
 

@@ -206,8 +206,8 @@ export class Flights {
   }
 
   /** For a flight that begins without a read of the key's markers. */
-  get #noRead(): KeyRead {
-    return { sentBefore: this.#base.tags.loadStamps.sent, markers: undefined };
+  #noRead({ scope }: Task): KeyRead {
+    return { sentBefore: this.#base.tags.loadStamps.sentIn(scope), markers: undefined };
   }
 
   /** The key is being written: later callers must not get a value that was read or loaded before. */
@@ -293,7 +293,7 @@ export class Flights {
     const last = mayUseLast ? this.#lastValues.get(task.id) : undefined;
     const accepted = last && (await accept(task, last));
     if (accepted !== undefined) return servedStale(task, accepted);
-    const start = { lease: NO_LEASE, read: this.#noRead, isMissing: true, cacheError: error };
+    const start = { lease: NO_LEASE, read: this.#noRead(task), isMissing: true, cacheError: error };
     return this.#join(task, this.#flightFor(task, start), fallback);
   }
 
@@ -459,7 +459,7 @@ export class Flights {
     if (lease.isTaken || tokenOf(lease) === undefined) return false;
     const flight = this.#flightFor(task, {
       lease,
-      read: this.#noRead,
+      read: this.#noRead(task),
       isMissing: false,
       hadTags: stale.tagging !== undefined,
       isRefresh: true,

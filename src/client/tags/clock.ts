@@ -5,8 +5,7 @@
 
 import type { Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
-import { eventLoop } from '../base/timers.js';
-import { ReadFlag } from '../calls/call.js';
+import { type Begun, ReadFlag } from '../calls/call.js';
 import type { AckLevel, StoreOptions } from '../calls/options.js';
 import { tokenOf } from '../calls/response.js';
 import type { MarkerStore } from './marker-store.js';
@@ -16,17 +15,10 @@ import { NEVER } from './options.js';
 /** The clock's version, or the token of its fill lease if it is missing. A user who may only read gets no token. */
 export type ClockReading = { readonly moment: string } | { readonly token: Version | undefined };
 
-/** Calls share a read if their deadlines differ by no more. */
-export const DEADLINE_SLACK_MS = 20;
-
-interface SharedRead {
-  readonly reading: Promise<ClockReading>;
-  readonly deadlineAt: number;
-}
+/** Among the shared reads of a scope. No tag is empty. */
+const NAME = '';
 
 export class Clock {
-  /** The reads that began in this tick, by scope. */
-  #recent = new Map<string, SharedRead>();
   /** Readings whose token has been used. Thousands of refills may share one. */
   readonly #used = new WeakSet<ClockReading>();
 
@@ -34,12 +26,17 @@ export class Clock {
 
   /** Reads the clock, and creates none. */
   read(scope: string, deadlineAt: number): Promise<ClockReading> {
-    const known = this.#recent.get(scope);
-    if (known !== undefined && Math.abs(known.deadlineAt - deadlineAt) <= DEADLINE_SLACK_MS) return known.reading;
-    if (this.#recent.size === 0) eventLoop.nextTick(this.#forgetRecent);
-    const reading = this.#read(scope, deadlineAt);
-    this.#recent.set(scope, { reading, deadlineAt });
-    return reading;
+    const read = { scope, name: NAME, level: ReadFlag.PRIMARY, deadlineAt };
+    const { sharedReads } = this.store.router;
+    return (
+      this.unsent(scope, deadlineAt) ?? sharedReads.addNamed(read, (begun) => this.#read(scope, deadlineAt, begun))
+    );
+  }
+
+  /** The reading that a call with this deadline would share, since its request has not left. */
+  unsent(scope: string, deadlineAt: number): Promise<ClockReading> | undefined {
+    const known = this.store.router.sharedReads.findNamed(scope, NAME, ReadFlag.PRIMARY, deadlineAt);
+    return known as Promise<ClockReading> | undefined;
   }
 
   /** Creates the clock if the reading has found none. A read that follows shows the outcome, in the same round trip. */
@@ -88,14 +85,9 @@ export class Clock {
     }
   }
 
-  async #read(scope: string, deadlineAt: number): Promise<ClockReading> {
-    try {
-      const found = await this.store.leased(clockKey(scope), deadlineAt);
-      return 'bytes' in found ? { moment: found.version ?? NEVER } : { token: tokenOf(found) };
-    } finally {
-      // `henge/testing` responds within the tick.
-      this.#recent.delete(scope);
-    }
+  async #read(scope: string, deadlineAt: number, begun: Begun): Promise<ClockReading> {
+    const found = await this.store.leased(clockKey(scope), deadlineAt, begun);
+    return 'bytes' in found ? { moment: found.version ?? NEVER } : { token: tokenOf(found) };
   }
 
   async #moment(scope: string, isSure: boolean, deadlineAt: number): Promise<string> {
@@ -125,8 +117,4 @@ export class Clock {
   #write(scope: string, text: string, options: StoreOptions, deadlineAt: number): Promise<Version | undefined> {
     return this.store.set(clockKey(scope), text, { ...options, ttl: CLOCK_TTL_MS }, deadlineAt);
   }
-
-  readonly #forgetRecent = (): void => {
-    this.#recent = new Map();
-  };
 }

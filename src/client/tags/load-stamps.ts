@@ -13,7 +13,6 @@
  * - The next calls after a load, since misses come in runs.
  */
 
-import { eventLoop } from '../base/timers.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import type { Clock, ClockReading } from './clock.js';
 import { explained } from './markers.js';
@@ -37,7 +36,7 @@ const SCOPES_MAX = 1_000;
 export interface StampRequest {
   readonly scope: string;
   readonly deadlineMs: number;
-  /** The value of `LoadStamps.sent` when the call began to read its key. */
+  /** The result of `LoadStamps.sentIn` when the call began to read its key. */
   readonly sentBefore: number;
   /** The value is likely to get tags, so a reading from before the call might end it at once. */
   readonly expectsTags: boolean;
@@ -48,6 +47,7 @@ interface Read {
   readonly number: number;
   readonly at: number;
   readonly deadlineMs: number;
+  readonly reading: Promise<ClockReading>;
   readonly ended: Promise<LoadStamp>;
   stamp: LoadStamp | undefined;
 }
@@ -63,8 +63,6 @@ interface Scope {
 }
 
 export class LoadStamps {
-  /** Reads up to this number may have left the process. They might miss an invalidation that later calls know of. */
-  sent = 0;
   #begun = 0;
   readonly #scopes = new Map<string, Scope>();
   #plainValues = 0;
@@ -76,11 +74,21 @@ export class LoadStamps {
     private readonly clock: Clock,
   ) {}
 
+  /** The scope's reads up to this number may have left. They might miss an invalidation that later calls know of. */
+  sentIn(name: string): number {
+    const newest = this.#scopes.get(name)?.newest;
+    return newest !== undefined && this.#isUnsent(name, newest) ? newest.number - 1 : this.#begun;
+  }
+
+  #isUnsent(name: string, { stamp, reading, at, deadlineMs }: Read): boolean {
+    return stamp === undefined && this.clock.unsent(name, at + deadlineMs) === reading;
+  }
+
   /** A call without tags is about to read its key. Hot path: a lookup and the time. */
   readAhead(name: string, deadlineMs: number): void {
     const scope = this.#scopes.get(name);
     if (scope?.newest !== undefined) {
-      if (scope.newest.number > this.sent) return;
+      if (this.#isUnsent(name, scope.newest)) return;
       if (this.#mayReuse(scope.last?.stamp) && this.router.now - scope.newest.at < RENEW_MS) return;
     }
     if (scope !== undefined && scope.readsAhead > 0) scope.readsAhead--;
@@ -99,7 +107,7 @@ export class LoadStamps {
   /** A call is about to ask for the lease of a value that had tags. */
   readNow(name: string, deadlineMs: number): void {
     const newest = this.#scopes.get(name)?.newest;
-    if (newest === undefined || newest.number <= this.sent) this.#read(name, deadlineMs);
+    if (newest === undefined || !this.#isUnsent(name, newest)) this.#read(name, deadlineMs);
   }
 
   /** The stamp for a loader that is about to begin. Never rejects. */
@@ -165,18 +173,12 @@ export class LoadStamps {
     const end = (stamp: LoadStamp): LoadStamp => {
       read.stamp = stamp;
       scope.last = read;
-      // `henge/testing` responds within the tick.
-      this.sent = Math.max(this.sent, read.number);
       return stamp;
     };
-    const ended = this.clock.read(name, at + deadlineMs).then(end, (error) => end({ error: explained(error) }));
-    if (this.#begun === this.sent) eventLoop.nextTick(this.#noteSent);
-    const read: Read = { number: ++this.#begun, at, deadlineMs, ended, stamp: undefined };
+    const reading = this.clock.read(name, at + deadlineMs);
+    const ended = reading.then(end, (error) => end({ error: explained(error) }));
+    const read: Read = { number: ++this.#begun, at, deadlineMs, reading, ended, stamp: undefined };
     scope.newest = read;
     return read;
   }
-
-  readonly #noteSent = (): void => {
-    this.sent = this.#begun;
-  };
 }

@@ -43,9 +43,9 @@ export class MarkerStore {
   }
 
   /** The item as its leader has it, or the fill lease of a missing one. */
-  leased(key: string, deadlineAt: number): Promise<Found | Lease> {
+  leased(key: string, deadlineAt: number, begun?: Begun): Promise<Found | Lease> {
     const flags = RequestFlag.LEASE | RequestFlag.WANT_META;
-    return this.#send(this.#begin(Opcode.GET, key, flags, ResultKind.FOUND_BYTES), deadlineAt);
+    return this.#send(this.#begin(Opcode.GET, key, flags, ResultKind.FOUND_BYTES), deadlineAt, begun);
   }
 
   /** Resolves to the new version; to undefined if a condition did not hold. */

@@ -1,11 +1,11 @@
 /** The tags of one client: reads markers, takes stamps, and invalidates. */
 
 import type { HengeError } from '../base/errors.js';
-import { eventLoop } from '../base/timers.js';
-import { type Call, ReadFlag } from '../calls/call.js';
+import { type Begun, ReadFlag } from '../calls/call.js';
+import type { NamedRead } from '../calls/shared-reads.js';
 import type { Near } from '../near/near.js';
 import type { RequestRouter } from '../routing/request-router.js';
-import { Clock, DEADLINE_SLACK_MS } from './clock.js';
+import { Clock } from './clock.js';
 import { Invalidations, type Job } from './invalidations.js';
 import { LoadStamps } from './load-stamps.js';
 import { knownMarker, MarkerRead, type TagRead } from './marker-read.js';
@@ -24,19 +24,11 @@ export interface Asking {
   readonly isNear: boolean;
 }
 
-interface SharedRead {
-  readonly read: MarkerRead;
-  readonly asking: Asking;
-  readonly call: Call;
-}
-
 export class Tags {
   readonly clock: Clock;
   readonly invalidations: Invalidations;
   readonly loadStamps: LoadStamps;
   readonly #store: MarkerStore;
-  /** Reads that began in this iteration of the event loop, by scope and tag. */
-  #recent = new Map<string, Map<string, SharedRead>>();
   /** Reads of clocks for writes that have been called. */
   readonly #stamping = new Set<Promise<unknown>>();
 
@@ -96,40 +88,24 @@ export class Tags {
 
   /** Joins a read that has not left this process. An earlier one might miss an invalidation that has ended since. */
   #read(scope: string, tag: string, asking: Asking): MarkerRead {
-    const known = this.#recent.get(scope)?.get(tag);
-    return known?.call.isUnsent && isAlike(known.asking, asking) ? known.read : this.#fetch(scope, tag, asking);
+    const level = asking.level === ReadFlag.QUORUM ? ReadFlag.QUORUM : ReadFlag.PRIMARY;
+    const known = this.router.sharedReads.findNamed(scope, tag, level, asking.deadlineAt) as MarkerRead | undefined;
+    return known ?? this.#fetch({ scope, name: tag, level, deadlineAt: asking.deadlineAt }, asking.isNear);
   }
 
-  #fetch(scope: string, tag: string, asking: Asking): MarkerRead {
+  #fetch(read: NamedRead, isNear: boolean): MarkerRead {
     const { near, clock } = this;
     const store = this.#store;
-    const { deadlineAt } = asking;
+    const { scope, name: tag, level, deadlineAt } = read;
     const key = tagKey(scope, tag);
     const refill = (): Refill => new Refill({ store, clock, scope, tag, deadlineAt });
-    if (asking.isNear && near?.watches(key)) {
+    if (isNear && near?.watches(key)) {
       const text = near.marker(key, () => store.kept(key, deadlineAt));
       return new MarkerRead(text, refill);
     }
-    const level = asking.level === ReadFlag.QUORUM ? ReadFlag.QUORUM : ReadFlag.PRIMARY;
-    let call: Call | undefined;
-    const text = store.text(key, level, deadlineAt, (serving) => {
-      call = serving;
-    });
-    const read = new MarkerRead(text, refill);
-    if (call === undefined) return read;
-    let recent = this.#recent.get(scope);
-    if (recent === undefined) {
-      if (this.#recent.size === 0) eventLoop.setImmediate(this.#forgetRecent);
-      recent = new Map();
-      this.#recent.set(scope, recent);
-    }
-    recent.set(tag, { read, asking, call });
-    return read;
+    const fetch = (begun: Begun): MarkerRead => new MarkerRead(store.text(key, level, deadlineAt, begun), refill);
+    return this.router.sharedReads.addNamed(read, fetch);
   }
-
-  readonly #forgetRecent = (): void => {
-    this.#recent = new Map();
-  };
 }
 
 interface ProtectedValue {
@@ -139,6 +115,3 @@ interface ProtectedValue {
 }
 
 export const allEnded = (reads: readonly TagRead[]): Promise<unknown> => Promise.all(reads.map((read) => read.ended()));
-
-const isAlike = (one: Asking, other: Asking): boolean =>
-  one.level === other.level && Math.abs(one.deadlineAt - other.deadlineAt) <= DEADLINE_SLACK_MS;

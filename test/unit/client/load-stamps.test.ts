@@ -11,7 +11,7 @@ const deadlineMs = 1_000;
 function client() {
   const router = { now: 0 };
   const read = vi.fn(async () => ({ moment: NEVER }));
-  const stamps = new LoadStamps(router as RequestRouter, { read } as unknown as Clock);
+  const stamps = new LoadStamps(router as RequestRouter, { read, unsent: () => undefined } as unknown as Clock);
   const call = async (scope: string): Promise<void> => {
     stamps.readAhead(scope, deadlineMs);
     await tick();
@@ -28,7 +28,7 @@ function client() {
     },
     /** Resolves to whether the loader had to wait for a further round trip. */
     async miss(): Promise<boolean> {
-      const sentBefore = stamps.sent;
+      const sentBefore = stamps.sentIn('');
       await call('');
       return 'then' in stamps.take({ scope: '', deadlineMs, sentBefore, expectsTags: false });
     },

@@ -7,6 +7,7 @@ import { Deadlines } from '../../../src/client/base/deadlines.js';
 import { Draft, rawDraft } from '../../../src/client/calls/request.js';
 import { SizesByPrefix } from '../../../src/client/calls/value-sizes.js';
 import { Pipeline } from '../../../src/client/connection/pipeline.js';
+import { WaitingReads } from '../../../src/client/connection/window/waiting-reads.js';
 import { Opcode, responseFrame, Status } from '../../../src/protocol/index.js';
 
 /** Longer than a pipeline may leave its socket unread before it writes. */
@@ -34,7 +35,11 @@ beforeEach(() => {
   );
   const ignored = (): void => {};
   const events = { refused: ignored, pushed: ignored, dismissed: ignored, rerouted: () => false };
-  pipeline = new Pipeline({ inFlightMax: 10, unsentBytesMax: 1_024, sizes: new SizesByPrefix() }, deadlines, events);
+  pipeline = new Pipeline(
+    { inFlightMax: 10, unsentBytesMax: 1_024, sizes: new SizesByPrefix(), waitingReads: new WaitingReads() },
+    deadlines,
+    events,
+  );
   pipeline.attach((parts) => sent.push(...parts));
 });
 
