@@ -415,8 +415,12 @@ export class Operations {
     return takeStamp(this.#parts, this.#prefix, options);
   }
 
-  async withLock<T>(name: string, work: (lock: HeldLock) => T, options?: LockOptions): Promise<Awaited<T>> {
-    return this.#parts.locks.withLock(fullNameOf(this.#prefix, name), work, options);
+  withLock<T>(name: string, work: (lock: HeldLock) => T, options?: LockOptions): Promise<Awaited<T>> {
+    try {
+      return this.#parts.locks.withLock(fullNameOf(this.#prefix, name), work, options);
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   async lock(name: string, options?: LockOptions): Promise<Lock> {

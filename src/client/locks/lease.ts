@@ -26,7 +26,7 @@ const DOUBT_MS = 100;
 export interface LeaseParts extends Pick<LockEnvironment, 'clock' | 'leaseClock'> {
   /** Frees the key, and wakes the next waiter. Resolves to false if the key is known to have been lost. */
   release(acquisition: Acquisition): Promise<boolean>;
-  ended(lease: LockLease): void;
+  ended(lease: LockLease, key: string): void;
   lost(): void;
 }
 
@@ -115,11 +115,12 @@ export class LockLease {
   #release(): Promise<boolean> {
     // After a pause, the holder's code may run before the timer.
     if (this.parts.leaseClock.now() >= this.#safeUntil) this.#expire();
-    this.end();
     this.#released ??= this.parts.release(this.acquisition).then((wasHeld) => {
       if (!wasHeld) this.#note(this.#gone());
       return this.loss === undefined;
     });
+    // After the release has begun, so that the lock keeps its entry. The request leaves when this tick ends.
+    this.end();
     // The holder of a lost lock does not wait for a cluster that may be out of reach.
     return this.loss === undefined ? this.#released : Promise.resolve(false);
   }
@@ -133,7 +134,7 @@ export class LockLease {
     this.#note(loss);
     this.interruption ??= loss;
     this.#abort();
-    this.parts.ended(this);
+    this.parts.ended(this, this.acquisition.key);
   }
 
   #abort(): void {

@@ -15,6 +15,7 @@ import type { CallDefaults } from '../calls/options.js';
 import { mayLackMajority } from '../routing/quorum.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import { Acquisition, type AcquisitionParts, type Attempt, type Grant, recordOf } from './acquisition.js';
+import { LockEntries, type LockEntry } from './entries.js';
 import { type LockEnvironment, realEnvironment } from './environment.js';
 import { type LeaseParts, LockLease } from './lease.js';
 import { type HeldLock, type Lock, type LockHolder, type LockOptions, LockSettings } from './options.js';
@@ -53,11 +54,8 @@ export class Locks {
   readonly #wakeups: Wakeups;
   readonly #pace: Pace;
   readonly #tokens = new Tokens();
-  /** Callers whose first attempt is under way, by the lock's key. Such a lock has no wait list. */
-  readonly #trying = new Map<string, Caller>();
-  /** By the lock's key. */
-  readonly #lists = new Map<string, WaitList>();
-  readonly #leases = new Set<LockLease>();
+  readonly #entries = new LockEntries();
+  #listCount = 0;
   readonly #counts = { acquired: 0, lost: 0, timeouts: 0 };
   #madeParts: Parts | undefined;
   #ids = 0;
@@ -69,17 +67,21 @@ export class Locks {
   ) {
     this.#store = new LockStore(router, settings.deadlineMs);
     this.#wakeups = new Wakeups(router, () => this.#parts.clientId);
-    this.#pace = new Pace(() => this.#lists.size, router.random);
+    this.#pace = new Pace(() => this.#listCount, router.random);
   }
 
   get counts(): LockCounts {
-    const waiting = [...this.#lists.values()].reduce((sum, list) => sum + list.length, this.#trying.size);
-    return { held: this.#leases.size, waiting, ...this.#counts };
+    const waiting = this.#entries.all().reduce((sum, { list, trying }) => sum + (list?.length ?? (trying ? 1 : 0)), 0);
+    return { held: this.#leases.length, waiting, ...this.#counts };
   }
 
   /** What a client that is being closed waits for. */
   get open(): number {
-    return this.#leases.size + this.#trying.size + this.#lists.size + (this.#madeParts?.releases.open ?? 0);
+    return this.#entries.size;
+  }
+
+  get #leases(): LockLease[] {
+    return this.#entries.all().flatMap(({ leases }) => leases);
   }
 
   async lock(name: string, options: LockOptions | undefined): Promise<Lock> {
@@ -118,8 +120,8 @@ export class Locks {
   close(): void {
     this.#isClosed = true;
     const error = closedError();
-    for (const [key, { name }] of this.#trying) this.#listOf(name, key);
-    for (const list of this.#lists.values()) list.failAll(error);
+    for (const entry of this.#entries.all())
+      (entry.trying === undefined ? entry.list : this.#listOf(entry.trying.name, entry))?.failAll(error);
     this.#madeParts?.releases.close();
     this.#wakeups.close();
     for (const lease of this.#leases) {
@@ -132,7 +134,7 @@ export class Locks {
 
   /** After `close`: disconnects, but not before the callbacks that still run have ended and released their locks. */
   afterCallbacks(disconnect: () => void): void {
-    if (this.#leases.size === 0) {
+    if (this.#leases.length === 0) {
       disconnect();
       return;
     }
@@ -181,43 +183,51 @@ export class Locks {
     return new Promise((resolve, reject) => {
       const caller: Caller = { name, hasCallback, beganAt, acquisition, attempt: undefined, resolve, reject };
       const mayEndEarly = signal !== undefined || (waitMs > 0 && waitMs < this.settings.deadlineMs);
-      if (mayEndEarly || this.#trying.has(key) || this.#lists.has(key) || !acquisition.mayTakeIfFree) {
-        this.#listOf(name, key).add(caller);
+      const entry = this.#entries.of(key);
+      if (mayEndEarly || (entry.trying ?? entry.list) !== undefined || !acquisition.mayTakeIfFree) {
+        this.#listOf(name, entry).add(caller);
         return;
       }
       const ended = (outcome: Attempt | undefined): void => {
         // A further caller, or `close`, has moved this one to a list.
-        if (this.#trying.get(key) !== caller) return;
-        if (typeof outcome !== 'object') return void this.#listOf(name, key);
-        this.#trying.delete(key);
-        this.#grant(caller, outcome);
+        if (entry.trying !== caller) return;
+        if (typeof outcome !== 'object') return void this.#listOf(name, entry);
+        entry.trying = undefined;
+        this.#grant(entry, caller, outcome);
       };
-      this.#trying.set(key, caller);
+      entry.trying = caller;
       caller.attempt = acquisition.takeIfFree();
       // The list handles the error.
       caller.attempt.then(ended, () => ended(undefined));
     });
   }
 
-  #grant({ name, acquisition, hasCallback, resolve }: Caller, grant: Grant): void {
+  #grant(entry: LockEntry, { name, acquisition, hasCallback, resolve }: Caller, grant: Grant): void {
     const lease = new LockLease(this.#parts, name, acquisition, grant, hasCallback);
-    this.#leases.add(lease);
+    entry.leases = [...entry.leases, lease];
     this.#counts.acquired++;
     this.#tokens.granted(name, lease.token);
     resolve(lease);
   }
 
+  #endLease(lease: LockLease, key: string): void {
+    const entry = this.#entries.of(key);
+    entry.leases = entry.leases.filter((other) => other !== lease);
+    this.#entries.tidy(entry);
+  }
+
   /** The lock's wait list. A new one begins with the caller who is trying, and takes over its attempt. */
-  #listOf(name: string, key: string): WaitList {
-    const list = this.#lists.get(key) ?? this.#newList(name, key);
-    this.#lists.set(key, list);
-    const first = this.#trying.get(key);
-    this.#trying.delete(key);
-    if (first !== undefined) list.add(first);
+  #listOf(name: string, entry: LockEntry): WaitList {
+    const { trying, list = this.#newList(name, entry) } = entry;
+    entry.list = list;
+    entry.trying = undefined;
+    if (trying !== undefined) list.add(trying);
     return list;
   }
 
-  #newList(name: string, key: string): WaitList {
+  #newList(name: string, entry: LockEntry): WaitList {
+    const { key } = entry;
+    this.#listCount++;
     const { clock, clientId, releases } = this.#parts;
     const queue = this.#queueOf(key);
     return new WaitList({
@@ -230,10 +240,14 @@ export class Locks {
       isInDoubt: () => this.router.isInDoubt(key),
       isCutOff: () => this.router.isCutOff,
       release: (acquisition) => void releases.release(acquisition),
-      granted: (caller, grant) => this.#grant(caller, grant),
+      granted: (caller, grant) => this.#grant(entry, caller, grant),
       leave: (wasServed) => releases.leave(key, queue, wasServed),
-      timeout: (waitMs) => this.#timeout(name, waitMs),
-      ended: () => this.#lists.delete(key),
+      timeout: (waitMs) => this.#timeout(name, entry, waitMs),
+      ended: () => {
+        this.#listCount--;
+        entry.list = undefined;
+        this.#entries.tidy(entry);
+      },
     });
   }
 
@@ -249,8 +263,8 @@ export class Locks {
       store,
       clock,
       clientId,
+      entries: this.#entries,
       queueOf: (key) => this.#queueOf(key),
-      wakeOwn: (key) => this.#lists.get(key)?.wake(),
     });
     return {
       ...environment,
@@ -258,7 +272,7 @@ export class Locks {
       releases,
       ownerJson: JSON.stringify({ client: this.settings.name, host, pid }).slice(1, -1),
       release: (acquisition) => releases.release(acquisition),
-      ended: (lease) => this.#leases.delete(lease),
+      ended: (lease, key) => this.#endLease(lease, key),
       lost: () => this.#counts.lost++,
     };
   }
@@ -271,12 +285,12 @@ export class Locks {
     return new Queue(this.#store, key, this.#parts.clientId);
   }
 
-  #timeout(name: string, waitMs: number): HengeError {
+  #timeout(name: string, { leases }: LockEntry, waitMs: number): HengeError {
     this.#counts.timeouts++;
-    const isOwn = [...this.#leases].some((lease) => lease.name === name);
-    const hint = isOwn
-      ? '; another call of this client holds it (if this call is inside that one: locks are not reentrant)'
-      : '';
+    const hint =
+      leases.length > 0
+        ? '; another call of this client holds it (if this call is inside that one: locks are not reentrant)'
+        : '';
     return new HengeError('LOCK_TIMEOUT', `the lock was not free within ${waitMs} ms${hint}`, { key: name });
   }
 
@@ -285,7 +299,7 @@ export class Locks {
     const background = backgroundOf(options, this.settings);
     if (background === undefined) return call;
     const key = lockKeyOf(name);
-    const isOpen = (): boolean => this.#parts.releases.isOpen(key) || this.#lists.get(key)?.length === 0;
+    const isOpen = (): boolean => this.#parts.releases.isOpen(key) || this.#entries.find(key)?.list?.length === 0;
     return background.after(call.finally(() => background.addWhile(isOpen)));
   }
 }

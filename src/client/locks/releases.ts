@@ -4,6 +4,7 @@
  */
 
 import type { Acquisition } from './acquisition.js';
+import type { LockEntries, LockEntry } from './entries.js';
 import type { Clock } from './environment.js';
 import type { Queue } from './queue.js';
 import type { LockStore } from './store.js';
@@ -14,28 +15,20 @@ export interface ReleasesParts {
   readonly store: LockStore;
   readonly clock: Clock;
   readonly clientId: string;
+  readonly entries: LockEntries;
   queueOf(key: string): Queue;
-  /** It is the turn of this client's own waiters. */
-  wakeOwn(key: string): void;
 }
 
 export class Releases {
   /** Cancel the timers of releases that will be tried again. Each maps to its lock's key. */
   readonly #retries = new Map<() => void, string>();
-  /** Number of tasks under way, by the lock's key. */
-  readonly #tasks = new Map<string, number>();
   #isClosed = false;
 
   constructor(private readonly parts: ReleasesParts) {}
 
-  /** Number of locks for which requests are under way. */
-  get open(): number {
-    return this.#tasks.size;
-  }
-
   /** Whether anything is left to do for this lock. */
   isOpen(key: string): boolean {
-    return this.#tasks.has(key) || [...this.#retries.values()].includes(key);
+    return (this.parts.entries.find(key)?.tasks ?? 0) > 0 || [...this.#retries.values()].includes(key);
   }
 
   /**
@@ -44,16 +37,16 @@ export class Releases {
    */
   release(acquisition: Acquisition, endAt = this.parts.clock.now() + acquisition.ttlMs): Promise<boolean> {
     const { key } = acquisition;
-    this.#count(key, 1);
+    const entry = this.#beginTask(key);
     return acquisition.release().then(
       (outcome) => {
         if (outcome !== 'released') this.#track(key, this.#wakeNext(key));
-        this.#count(key, -1);
+        this.#endTask(entry);
         return outcome !== 'lost';
       },
       () => {
         this.#retry(acquisition, endAt);
-        this.#count(key, -1);
+        this.#endTask(entry);
         // The holder's work is done, and at worst the lock expires.
         return true;
       },
@@ -92,19 +85,25 @@ export class Releases {
   async #wakeNext(key: string): Promise<void> {
     const { parts } = this;
     const queue = parts.queueOf(key);
-    const wake = (client: string): unknown => (client === parts.clientId ? parts.wakeOwn(key) : queue.wake(client));
+    const wake = (client: string): unknown =>
+      client === parts.clientId ? parts.entries.find(key)?.list?.wake() : queue.wake(client);
     await Promise.all((await queue.next()).map(wake));
   }
 
   #track(key: string, task: Promise<unknown>): void {
-    const end = (): void => this.#count(key, -1);
-    this.#count(key, 1);
+    const entry = this.#beginTask(key);
+    const end = (): void => this.#endTask(entry);
     task.then(end, end);
   }
 
-  #count(key: string, step: number): void {
-    const open = (this.#tasks.get(key) ?? 0) + step;
-    if (open > 0) this.#tasks.set(key, open);
-    else this.#tasks.delete(key);
+  #beginTask(key: string): LockEntry {
+    const entry = this.parts.entries.of(key);
+    entry.tasks++;
+    return entry;
+  }
+
+  #endTask(entry: LockEntry): void {
+    entry.tasks--;
+    this.parts.entries.tidy(entry);
   }
 }
