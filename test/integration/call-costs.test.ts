@@ -69,7 +69,7 @@ it.for<[string, (n: number) => Promise<unknown>, Costs]>([
     (n) => client.getOrSet(`tagged:${n}`, load, { tags: ['a', 'b'] }),
     { requests: 5, writes: 2, promises: 26 },
   ],
-  ['a free lock', () => client.withLock('job', load), { requests: 2, writes: 2, promises: 15 }],
+  ['a free lock', () => client.withLock('job', load), { requests: 2, writes: 2, promises: 13 }],
 ])('%s costs what is pinned here', async ([, call, pinned]) => {
   const costs = await cheapestOf((n, done) => void call(n).then(() => done(), done));
   // The call of `then` above makes one.
