@@ -1,4 +1,4 @@
-/** Calls with many keys: they send one request per key, pipelined within a window (routing/bulk-queue.ts). */
+/** Calls with many keys: they send one request per key, pipelined within a window (connection/window/window.ts). */
 
 import { shown } from '../base/arguments.js';
 import { wrongArgument } from '../base/errors.js';
