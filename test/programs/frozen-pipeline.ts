@@ -6,9 +6,10 @@ import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { Deadlines } from '../../src/client/base/deadlines.js';
-import { Draft } from '../../src/client/calls/call.js';
+import { Draft } from '../../src/client/calls/request.js';
 import { SizesByPrefix } from '../../src/client/calls/value-sizes.js';
 import { Pipeline } from '../../src/client/connection/pipeline.js';
+import { WaitingReads } from '../../src/client/connection/window/waiting-reads.js';
 import { Opcode } from '../../src/protocol/index.js';
 
 const ITERATIONS_MAX = 10;
@@ -21,7 +22,7 @@ const deadlines = new Deadlines(
   () => false,
 );
 const events = { refused: ignored, pushed: ignored, dismissed: ignored, rerouted: () => false };
-const limits = { inFlightMax: 10, unsentBytesMax: 1_024, sizes: new SizesByPrefix() };
+const limits = { inFlightMax: 10, unsentBytesMax: 1_024, sizes: new SizesByPrefix(), waitingReads: new WaitingReads() };
 const pipeline = new Pipeline(limits, deadlines, events);
 const written: Buffer[] = [];
 pipeline.attach((parts) => written.push(...parts));
