@@ -147,6 +147,7 @@ export function pacingOf(request: Pick<Pacing, 'bulk' | 'deadlineMs'> | undefine
 export interface CallTracker {
   /** Later writes wait for it that could run without the key's absent copies. */
   readonly isInTheWay: boolean;
+  readonly isBehindWrite?: boolean;
   /** The request that the node must have run before this one. */
   readonly follows?: Call | undefined;
   /** The hash of a wrapper whose item counts as a value for this write; 0: none. */

@@ -23,8 +23,10 @@ export interface Refusal {
   /** Equal for requests that can ask for each other: it names the node and the kind of refusal. */
   readonly cause: string;
   readonly status: number;
-  /** The time until the next request asks. 0: nobody asks, and all go at once. Infinity: all wait for an epoch. */
+  /** The time until the next request asks. Infinity: all wait for an epoch. */
   readonly delayMs: number;
+  /** The refusal has probably ended by then, so nobody asks, and all go. */
+  readonly isBrief: boolean;
   /** Fetches a newer topology that the refusal has named. The delay begins afterwards. */
   readonly learn?: (() => Promise<void>) | undefined;
 }
@@ -43,6 +45,7 @@ interface Wait {
 interface Pause {
   readonly id: string;
   readonly status: number;
+  readonly isBrief: boolean;
   /** In the order in which they will ask. */
   readonly calls: Map<Call, Wait>;
   timer: NodeJS.Timeout | undefined;
@@ -59,14 +62,14 @@ export class Pauses {
     private readonly events: PauseEvents,
   ) {}
 
-  add(call: Call, { cause, status, delayMs, learn }: Refusal): void {
+  add(call: Call, { cause, status, delayMs, isBrief, learn }: Refusal): void {
     if (this.count >= PAUSED_MAX) {
       call.fail(new HengeError('QUEUE_FULL', `over ${PAUSED_MAX} requests are waiting to be sent again`));
       return;
     }
-    const id = `${cause} ${status} ${delayMs > 0} ${call.isWrite} ${call.level} ${call.is(Mark.AWAITS_COPIES)}`;
+    const id = `${cause} ${status} ${isBrief} ${delayMs > 0} ${call.isWrite} ${call.level} ${call.is(Mark.AWAITS_COPIES)}`;
     const known = this.#byId.get(id);
-    const pause = known ?? { id, status, calls: new Map(), timer: undefined };
+    const pause = known ?? { id, status, isBrief, calls: new Map(), timer: undefined };
     this.#byId.set(id, pause);
     pause.calls.set(call, { delayMs, lastTryAt: this.#lastTryAtOf(call) });
     this.count++;
@@ -115,7 +118,8 @@ export class Pauses {
   #wait(pause: Pause): void {
     const [next] = pause.calls.values();
     if (next === undefined || next.delayMs === 0) this.#end(pause);
-    else if (next.delayMs < Infinity) pause.timer = setTimeout(() => this.#ask(pause), next.delayMs);
+    else if (next.delayMs < Infinity)
+      pause.timer = setTimeout(() => (pause.isBrief ? this.#end(pause) : this.#ask(pause)), next.delayMs);
   }
 
   /** The next one asks without waiting for this response, which a silent replica may hold up until its deadline. */

@@ -111,6 +111,13 @@ export function retryAfter(reason: RetryReason, budget: Budget, random: () => nu
   return isPassing(kind) || isFree(kind, attempts) || budget.spend() ? delayMs : undefined;
 }
 
+/** Nodes enter an epoch within some tries of each other. */
+const REDIRECTS_MAX = 4;
+
+/** Whether a refusal has probably ended after its pause. `attempts` includes the refused one. */
+export const isBrief = (kind: RetryReasonKind, attempts: number): boolean =>
+  (kind === 'moved' || kind === 'handed' || kind === 'behind') && attempts <= REDIRECTS_MAX;
+
 function isFree(kind: RetryReasonKind, attempts: number): boolean {
   if (kind === 'notInSync' || kind === 'handed' || kind === 'lost') return true;
   return kind !== 'busy' && attempts === 0;

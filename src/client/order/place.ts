@@ -161,6 +161,10 @@ export class Place implements CallTracker, Candidate {
     return this.writes.hasIndependentWriteBehind(this);
   }
 
+  get isBehindWrite(): boolean {
+    return this.previous !== undefined;
+  }
+
   get follows(): Call | undefined {
     return this.previous?.state === 'applied' ? undefined : this.previous?.call;
   }

@@ -29,7 +29,15 @@ import { Pauses, type Refusal } from '../calls/pauses.js';
 import type { Draft } from '../calls/request.js';
 import { requestError } from '../calls/request-error.js';
 import { deadlineError, errorOf, lostError, shedError, unsentError } from '../calls/response.js';
-import { Budget, isBehind, type RetryReasonKind, retryAfter, retryReasonOf, whyNotReady } from '../calls/retry.js';
+import {
+  Budget,
+  isBehind,
+  isBrief,
+  type RetryReasonKind,
+  retryAfter,
+  retryReasonOf,
+  whyNotReady,
+} from '../calls/retry.js';
 import { SharedReads } from '../calls/shared-reads.js';
 import { checkValue, roomFor, writeFrame } from '../connection/frame-writer.js';
 import type { NodeLink } from '../connection/link.js';
@@ -58,7 +66,12 @@ interface Failed {
 /** The longest usual pause between two tries of a request. */
 const REFUSAL_LASTS_MS = 250;
 
-const NO_TOPOLOGY: Refusal = { cause: 'no topology', status: Status.NOT_READY, delayMs: Number.POSITIVE_INFINITY };
+const NO_TOPOLOGY: Refusal = {
+  cause: 'no topology',
+  status: Status.NOT_READY,
+  delayMs: Number.POSITIVE_INFINITY,
+  isBrief: false,
+};
 
 export class RequestRouter {
   /** The public methods refuse new calls. Open ones may send further requests until `close`. */
@@ -601,12 +614,14 @@ export class RequestRouter {
     if (kind === 'notInSync') call.level = ReadFlag.PRIMARY;
     if (!isKeyed(call.opcode)) {
       if (from !== undefined) setTimeout(() => this.#adopt(from.link, call), delayMs);
-    } else if (kind === 'notInSync' || (kind === 'lost' && delayMs === 0)) {
+    } else if (kind === 'notInSync' || (kind === 'lost' && delayMs === 0) || call.tracker?.isBehindWrite) {
+      // A write behind another waits in its key's queue, and is sent when that one is.
       this.#send(call);
     } else {
       const { link = this.#linkFor(call, slotOf(call.key)), epoch = 0 } = from ?? {};
       const learn = link && (() => this.#map.learn(epoch, link));
-      this.#pauses.add(call, { cause: `${link?.address} ${kind} ${epoch}`, status, delayMs, learn });
+      const cause = `${link?.address} ${kind} ${epoch}`;
+      this.#pauses.add(call, { cause, status, delayMs, isBrief: isBrief(kind, call.attempts), learn });
     }
   }
 

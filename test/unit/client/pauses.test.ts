@@ -41,6 +41,13 @@ it.for([
   expect(sent(opcode)).toBeLessThan(2.5 * COUNT);
 });
 
+it('pipelined writes of one key do not wait for each other to ask', async () => {
+  const [key = ''] = keys;
+  cluster.disturb('a', ({ opcode }) => (opcode === Opcode.INCREMENT && sent(opcode) <= COUNT ? NOT_READY : undefined));
+  const counts = await Promise.all(keys.map(() => client.increment(key, 1, { deadlineMs: 600_000 })));
+  expect(counts).toEqual(keys.map((_, at) => at + 1));
+});
+
 it('all go as soon as one is served', async () => {
   cluster.disturb('a', ({ opcode }) => (opcode === Opcode.SET ? NOT_READY : undefined));
   const writes = keys.map((key) => client.set(key, 1, { deadlineMs: 600_000 }));
