@@ -96,3 +96,12 @@ it('a read is served behind an upload that waits for a silent node, and a set be
   const write = (cache: Henge) => [Buffer.alloc(30_000), 'new'].map((value) => cache.set(KEY, value, LONG_TIMEOUT));
   expect(await readBehind(story, write)).toEqual(['old']);
 });
+
+it.for([150, 200])('a read has time after its tagged set, if sound nodes are %i ms away', async (delayMs) => {
+  using story = await storyWith({}, delayMs);
+  await story.call((cache) => cache.set(KEY, 'old', { tags: ['tag'], ...LONG_TIMEOUT }));
+  const { result } = await story.call((cache) =>
+    Promise.all([cache.set(KEY, 'new', { tags: ['tag'] }), cache.get(KEY)].map((call) => call.catch(codeOf))),
+  );
+  expect(result).toEqual([undefined, 'new']);
+});

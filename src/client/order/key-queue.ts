@@ -64,7 +64,7 @@ export interface QueueParts {
   readonly watched: Set<KeyQueue>;
 }
 
-type Timed = Pick<Place, 'deadlineAt' | 'deadlineMs'> & Partial<Pick<Place, 'clear' | 'call'>>;
+type Timed = Pick<Place, 'opcode' | 'deadlineAt' | 'deadlineMs'> & Partial<Pick<Place, 'clear' | 'call'>>;
 
 /** Waits for the writes up to this sequence, and holds up nothing. `look` returns whether its wait is over. */
 interface Follower {
@@ -94,6 +94,8 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
   /** The calls up to this sequence have waited for the window already, behind an earlier request of the key. */
   #turnUpTo = NO_WRITE;
   #progressAt = 0;
+  /** When the last stamp came. A tagged value takes a read two round trips, so its deadline begins anew then. */
+  #stampedAt = 0;
   #sweepAt = 0;
   /** The level of the last write that has ended, if it failed because its leader was not ready. */
   #notReadyLevel = Number.POSITIVE_INFINITY;
@@ -190,11 +192,12 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
   }
 
   /** The deadline counts from the end of this client's own work on the key. */
-  deadlineOf({ deadlineAt, deadlineMs, clear, call }: Timed): number {
+  deadlineOf({ opcode, deadlineAt, deadlineMs, clear, call }: Timed): number {
     this.#noteStamping();
     // A bulk call without a deadline of its own lasts as long as there is progress.
     const clearedAt = call?.pacing?.bulk?.renewsDeadlines ? (clear?.progressAt ?? 0) : 0;
-    return Math.max(deadlineAt, Math.max(this.#progressAt, clearedAt) + deadlineMs);
+    const stampedAt = opcode === Opcode.GET ? this.#stampedAt : 0;
+    return Math.max(deadlineAt, Math.max(this.#progressAt, clearedAt, stampedAt) + deadlineMs);
   }
 
   /** Only the steady time of a stamp counts for the calls behind it, and not what a slow event loop adds. */
@@ -331,8 +334,11 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
     const { router, encoder, writer } = this.parts;
     place.state = 'stamping';
     place.steadySinceMs = router.steadyAt(router.now);
-    if (place.steps?.prepare !== undefined) await place.steps.prepare();
-    this.#noteStamping();
+    if (place.steps?.prepare !== undefined) {
+      await place.steps.prepare();
+      this.#noteStamping();
+      if (this.earliest === place.sequence) this.#stampedAt = router.now;
+    }
     if (encoder?.tryEncode(draft) === false) {
       place.state = 'compressing';
       await encoder.encodeLater(draft);
