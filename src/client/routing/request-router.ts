@@ -506,7 +506,6 @@ export class RequestRouter {
   }
 
   #refused(link: NodeLink, call: Call, status: number, epoch: number): void {
-    if (call.attempts > (status === Status.MOVED ? 1 : 0)) this.#refusedAt = this.#deadlines.steady.now();
     if (status === Status.NOT_IN_SYNC) this.#map.noteLagging(link, slotOf(call.key));
     if (call.isPart || (status === Status.NOT_READY && this.#mayNotWait(call))) {
       if (status === Status.MOVED) void this.#map.learn(epoch, link);
@@ -594,6 +593,8 @@ export class RequestRouter {
   #retry(call: Call, kind: RetryReasonKind, status: number, from?: Failed): void {
     call.tracker?.returned();
     if (kind === 'lost') call.marks |= Mark.LOST;
+    // Redirects and seals belong to planned changes.
+    if (call.attempts > 0 && (kind === 'notReady' || kind === 'busy')) this.#refusedAt = this.#deadlines.steady.now();
     this.#budget.earn(this.#issued);
     this.#issued = 0;
     const { isWrite, attempts } = call;
