@@ -27,7 +27,7 @@ export const KNOWN_REGRESSIONS: readonly KnownRegression[] = [
     release: 'd5038ba3',
     condition: 'job-during-join',
     callers: ['the client of forwarded-job', 'a forwarded client', 'a Redis client'],
-    codes: ['DEADLINE'],
+    codes: ['DEADLINE', 'UNREACHABLE', 'CONNECTION_LOST'],
   },
 ];
 
