@@ -49,6 +49,8 @@ interface Pause {
   /** In the order in which they will ask. */
   readonly calls: Map<Call, Wait>;
   timer: NodeJS.Timeout | undefined;
+  /** No call has its last try or its deadline before this time. */
+  dueAt: number;
 }
 
 export class Pauses {
@@ -69,9 +71,11 @@ export class Pauses {
     }
     const id = `${cause} ${status} ${isBrief} ${delayMs > 0} ${call.isWrite} ${call.level} ${call.is(Mark.AWAITS_COPIES)}`;
     const known = this.#byId.get(id);
-    const pause = known ?? { id, status, isBrief, calls: new Map(), timer: undefined };
+    const pause = known ?? { id, status, isBrief, calls: new Map(), timer: undefined, dueAt: Infinity };
     this.#byId.set(id, pause);
-    pause.calls.set(call, { delayMs, lastTryAt: this.#lastTryAtOf(call) });
+    const lastTryAt = this.#lastTryAtOf(call);
+    pause.calls.set(call, { delayMs, lastTryAt });
+    pause.dueAt = Math.min(pause.dueAt, lastTryAt, call.deadlineAt);
     this.count++;
     this.deadlines.start();
     const asked = this.#askers.get(call);
@@ -90,10 +94,13 @@ export class Pauses {
     const nowMs = this.deadlines.now();
     const due: [Pause, Call][] = [];
     for (const pause of this.#byId.values()) {
+      if (nowMs < pause.dueAt) continue;
+      pause.dueAt = Infinity;
       for (const [call, { lastTryAt }] of pause.calls) {
         if (!call.isSettled && this.deadlines.isOverdue(call.deadlineAt))
           call.fail(this.events.errorFor(call, pause.status));
         if (call.isSettled || lastTryAt <= nowMs) due.push([pause, call]);
+        else pause.dueAt = Math.min(pause.dueAt, lastTryAt, call.deadlineAt);
       }
     }
     for (const [pause, call] of due) this.#send(pause, call);
