@@ -289,7 +289,6 @@ export class Call {
     this.followUp = request.followUp;
     this.marks = request.marks;
     this.tracker = request.tracker;
-    request.tracker?.attach(this);
   }
 
   is(mark: number): boolean {
@@ -344,13 +343,6 @@ export class Call {
     this.bytes = this.plainBytes;
     this.buffer.view.setUint32(this.start, this.bytes - 4, true);
     this.buffer.view.setUint8(this.start + OPCODE_AT, this.opcode);
-  }
-
-  /** For an unsent call. The buffer has only that frame. */
-  takeFrame(buffer: FrameBuffer): void {
-    this.buffer = buffer;
-    this.start = 0;
-    this.bytes = buffer.end;
   }
 
   /** For two equal requests. */
@@ -528,6 +520,7 @@ export class Call {
   /** Makes a new call of this one, to be sent to another node. Late responses to this one are ignored. */
   takeOver(): Call {
     const heir = new Call(this, this.deadlineAt, this.buffer, this.resolve, this.reject);
+    heir.tracker?.attach(heir);
     heir.attempts = this.attempts;
     heir.sharers = this.sharers;
     heir.pacing = pacingOf(this.pacing);

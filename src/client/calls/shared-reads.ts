@@ -94,7 +94,7 @@ export class SharedReads {
     return undefined;
   }
 
-  /** `join` and `add` for a call that has waited. True: another call serves it. */
+  /** `join` and `add` for a read that has its call already. True: another call serves it. */
   joinUnsent(call: Call, begun: Begun | undefined): boolean {
     const { opcode, flags, encoding, resultKind, pacing } = call;
     const deadlineMs = pacing?.deadlineMs ?? this.deadlines.msLeft(call.deadlineAt);

@@ -214,8 +214,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
 
     if (this.#batchBytes === 0 || !this.#isFlushScheduled) this.readClock();
     else this.#untimed++;
-    if (draft.deadlineMs < GATHER_ITERATIONS_MIN * (this.deadlines.slowIterationMs || HOLD_MS_MAX))
-      this.#isHurried = true;
+    if (this.#isShort(draft.deadlineMs)) this.#isHurried = true;
     // The executor runs at once.
     let resolve!: Resolve;
     let reject!: Reject;
@@ -224,12 +223,17 @@ export class Pipeline implements FrameSink, Flushed, Sender {
       reject = fail;
     });
     const call = new Call(draft, this.#clockMs + draft.deadlineMs, buffer, resolve, reject);
+    draft.tracker?.attach(call);
     const isFree = draft.bulk === undefined && !this.window.isEngaged;
     if (isFree || this.#passesWindow(call, draft, bytes)) this.#commit(call, id, bytes);
     if (isRenewal(draft)) this.#renewals = (this.#renewals ?? new Map()).set(call, { result: promise });
     shared?.add(call);
     if (begun !== undefined) begun(call);
     return promise;
+  }
+
+  #isShort(deadlineMs: number): boolean {
+    return deadlineMs < GATHER_ITERATIONS_MIN * (this.deadlines.slowIterationMs || HOLD_MS_MAX);
   }
 
   /** For a new call, whose frame is at the end of its buffer. */
@@ -261,9 +265,11 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     const { pacing, attempts } = call;
     const msLeft = this.deadlines.msLeft(call.deadlineAt, this.readClock());
     const deadlineMs = pacing?.bulk !== undefined && attempts <= RENEWED_ATTEMPTS_MAX ? pacing.deadlineMs : msLeft;
+    const isNew = call.pipeline === undefined && attempts === 0 && !call.isPart;
     call.pacing = undefined;
     call.pipeline = this;
-    if (this.window.admit(call, pacing?.bulk, deadlineMs, this.#steadyMs)) this.#admit(call);
+    if (this.window.admit(call, pacing?.bulk, deadlineMs, this.#steadyMs))
+      this.#admit(call, !isNew || this.#isShort(msLeft), this.#clockMs);
   }
 
   sendWaiting(call: Call): void {
@@ -273,13 +279,12 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     this.#admit(call);
   }
 
-  #admit(call: Call): void {
+  #admit(call: Call, isHurried = true, nowMs = this.readClock()): void {
     const room = call.bytes + FOLLOWS_BYTES;
     if (this.#buffer.end + room > this.#buffer.bytes.length) this.#nextBuffer(room);
     const buffer = this.#buffer;
     const id = this.#pending.nextId();
-    const nowMs = this.readClock();
-    this.#isHurried = true;
+    this.#isHurried ||= isHurried;
     call.buffer.bytes.copy(buffer.bytes, buffer.end, call.start, call.start + call.bytes);
     buffer.view.setInt32(buffer.end + 8, id, true);
     writeDeadline(buffer.view, buffer.end, Math.max(1, this.deadlines.msLeft(call.deadlineAt, nowMs)));

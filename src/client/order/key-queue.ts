@@ -157,6 +157,7 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
     for (const place of this.#waiting ?? []) {
       if (place.clear !== clear || place.state === 'ended') continue;
       place.deadlineAt = this.deadlineOf(place);
+      if (place.state === 'unprepared') place.steadySinceMs = this.router.steadyAt(this.router.now);
       this.#holdBehindClear(place);
       this.#prepare(place);
     }
@@ -209,9 +210,9 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
   }
 
   /** The deadline for a request that is sent now. @throws HengeError if a response could not come within it */
-  timeLeftFor(place: Place): Pick<Draft, 'deadlineMs' | 'marks'> {
+  timeLeftFor(place: Place, nowMs = this.router.now): Pick<Draft, 'deadlineMs' | 'marks'> {
     const { router } = this;
-    const msLeft = Math.ceil(router.msLeft(this.deadlineOf(place)));
+    const msLeft = Math.ceil(router.msLeft(this.deadlineOf(place), nowMs));
     const isShortened = 2 * msLeft < place.deadlineMs;
     if (isShortened && msLeft <= router.roundTripMsOf(this.key)) throw this.lateError(place);
     return { deadlineMs: Math.min(msLeft, place.deadlineMs), marks: isShortened ? Mark.SHORTENED : 0 };
@@ -325,15 +326,16 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
   /** Begins to complete a set's value, side by side with earlier calls. A stamp must be younger than earlier clears. */
   #prepare(place: Place): void {
     if (place.clear !== undefined || place.state !== 'unprepared') return;
-    this.#complete(place, place.draft as Draft)
-      .catch((error) => place.reject(error))
-      .then(() => this.changed());
+    const failed = (error: Error): void => {
+      place.reject(error);
+      this.changed();
+    };
+    this.#complete(place, place.draft as Draft).catch(failed);
   }
 
   async #complete(place: Place, draft: Draft): Promise<void> {
     const { router, encoder, writer } = this.parts;
     place.state = 'stamping';
-    place.steadySinceMs = router.steadyAt(router.now);
     if (place.steps?.prepare !== undefined) {
       await place.steps.prepare();
       this.#noteStamping();
@@ -348,12 +350,12 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
     place.deadlineAt = router.now + draft.deadlineMs;
     if (!writer.isUpload(draft)) this.#frame(place, draft);
     place.state = 'ready';
+    this.changed();
   }
 
   /** @throws HengeError VALUE_TOO_LARGE */
   #frame(place: Place, draft: Draft): void {
-    this.parts.writer.prepare(draft);
-    place.request.takeFrame(this.router.frameOf(draft));
+    this.router.frame(place.request, draft);
     place.draft = undefined;
   }
 
@@ -371,8 +373,8 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
     this.resendParked();
     this.#releaseFollowers();
     for (let next = this.#nextWaiting(); next?.state === 'ready'; next = this.#nextWaiting()) {
-      const mayStart = next.clear === undefined && this.#mayStart(next);
-      if (!mayStart || (this.last !== undefined && this.#runsAlone(next))) break;
+      const needsEmptyQueue = next.draft !== undefined || this.#runsAlone(next);
+      if (next.clear !== undefined || (needsEmptyQueue && this.last !== undefined) || !this.#mayStart(next)) break;
       this.#start(next);
     }
     this.#releaseFollowers();
@@ -416,7 +418,7 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
       first.request.fail(errorOf(Status.NOT_READY, '', first.request));
     const holder = this.#inWindowBefore(next);
     if (holder === undefined) return;
-    const behind = this.#lastSingle?.state === 'ready' ? [next, this.#lastSingle] : [next];
+    const behind = [next, this.#lastSingle ?? next].filter(({ state }) => state !== 'ended');
     holder.pipeline?.window.holds(holder, behind, (isSent) => (isSent ? this.#takeTurn(holder) : this.changed()));
   }
 
@@ -494,8 +496,9 @@ export class KeyQueue extends StartedWrites implements ReadQueue {
 
   /** @throws HengeError if it is too late */
   #setDeadline(place: Place): number {
-    const { deadlineMs, marks } = this.timeLeftFor(place);
-    place.request.deadlineAt = this.router.now + deadlineMs;
+    const nowMs = this.router.now;
+    const { deadlineMs, marks } = this.timeLeftFor(place, nowMs);
+    place.request.deadlineAt = nowMs + deadlineMs;
     place.request.marks |= marks | (place.sequence <= this.#turnUpTo ? Mark.HAS_TURN : 0);
     return deadlineMs;
   }

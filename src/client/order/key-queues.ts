@@ -232,23 +232,19 @@ export class KeyQueues {
     }
     const { key, deadlineMs } = draft;
     const signature = signatureOf(draft);
+    if (draft.opcode !== Opcode.GET) this.writer.prepare(draft);
     const isUnprepared = draft.opcode === Opcode.SET && !isEncoded;
-    // The frame gets such a value when that is final.
+    // Such a call gets its frame when its value is final.
     const kept = isUnprepared || isUpload ? (steps?.prepare ? draft : copyOfDraft(draft)) : undefined;
-    const framed = kept === undefined ? draft : copyOfDraft({ ...draft, value: undefined });
-    if (draft.opcode !== Opcode.GET) this.writer.prepare(framed);
-    const { call: request, result } = this.router.callOf(framed);
+    const { call: request, result } = this.router.callOf(draft, kept === undefined);
     const queue = this.#queueOf(key);
     const place = new Place(queue, signature, sequence, deadlineMs);
-    queue.enqueue(
-      Object.assign(place, {
-        call: request,
-        draft: kept,
-        signal,
-        steps,
-        state: isUnprepared ? 'unprepared' : 'ready',
-      } as const),
-    );
+    place.call = request;
+    place.draft = kept;
+    place.signal = signal;
+    place.steps = steps;
+    if (isUnprepared) place.state = 'unprepared';
+    queue.enqueue(place);
     if (bytes === 0) return result;
     this.#waitingBytes += bytes;
     return result.finally(() => {

@@ -98,7 +98,7 @@ export class Place implements CallTracker, Candidate {
   needsOrder = false;
   steps: Steps | undefined = undefined;
   signal: AbortSignal | undefined = undefined;
-  /** A set whose value is not final, or may need chunks. Meanwhile the call's frame lacks the value. */
+  /** A set whose value is not final, or may need chunks. Meanwhile the call has no frame. */
   draft: Draft | undefined = undefined;
   /** The last earlier clear of its key that has not taken effect. */
   clear: Clear | undefined = undefined;

@@ -39,8 +39,9 @@ import {
   whyNotReady,
 } from '../calls/retry.js';
 import { SharedReads } from '../calls/shared-reads.js';
-import { checkValue, roomFor, writeFrame } from '../connection/frame-writer.js';
+import { checkValue } from '../connection/frame-writer.js';
 import type { NodeLink } from '../connection/link.js';
+import { WaitingFrames } from '../connection/waiting-frames.js';
 import type { WaitingReads } from '../connection/window/waiting-reads.js';
 import { type ClusterEvents, ClusterMap } from './cluster-map.js';
 import { Detours } from './detours.js';
@@ -66,6 +67,7 @@ interface Failed {
 /** The longest usual pause between two tries of a request. */
 const REFUSAL_LASTS_MS = 250;
 
+const NO_FRAME = new FrameBuffer(0);
 const NO_TOPOLOGY: Refusal = {
   cause: 'no topology',
   status: Status.NOT_READY,
@@ -82,6 +84,7 @@ export class RequestRouter {
   readonly #pauses: Pauses;
   readonly sharedReads: SharedReads;
   readonly waitingReads: WaitingReads;
+  readonly #frames = new WaitingFrames();
   readonly #budget = new Budget();
   readonly #detours: Detours;
   readonly #hedges: Hedges | undefined;
@@ -240,8 +243,8 @@ export class RequestRouter {
   }
 
   /** The time that a call has for a further request; 0 or less if it has none. */
-  msLeft(deadlineAt: number): number {
-    return this.#deadlines.msLeft(deadlineAt);
+  msLeft(deadlineAt: number, nowMs?: number): number {
+    return this.#deadlines.msLeft(deadlineAt, nowMs);
   }
 
   /** The time that the key's leader has lately needed at least; 0 if other copies may respond for it. */
@@ -329,25 +332,25 @@ export class RequestRouter {
     return link === undefined ? this.#issueChecked(draft, begun) : link.pipeline.append(draft, this.sharedReads, begun);
   }
 
-  /** Makes the call of a request that cannot be sent at once. @throws HengeError as `issue` does */
-  callOf(draft: Draft): { readonly call: Call; readonly result: Promise<unknown> } {
-    const frame = this.frameOf(draft);
+  /**
+   * Makes the call of a request that cannot be sent at once. If its value is not final, it gets its frame later.
+   * @throws HengeError as `issue` does
+   */
+  callOf(draft: Draft, isFinal = true): { readonly call: Call; readonly result: Promise<unknown> } {
     // The executor runs at once.
     let call!: Call;
     const result = new Promise((resolve: Resolve, reject: Reject) => {
-      call = new Call(draft, this.now + draft.deadlineMs, frame, resolve, reject);
+      call = new Call(draft, this.now + draft.deadlineMs, NO_FRAME, resolve, reject);
     });
-    call.bytes = frame.end;
     call.pacing = pacingOf(draft);
+    if (isFinal) this.frame(call, draft);
+    draft.tracker?.attach(call);
     return { call, result };
   }
 
-  /** Writes the request into memory of its own. @throws HengeError as `issue` does */
-  frameOf(draft: Draft): FrameBuffer {
-    const frame = new FrameBuffer(roomFor(draft));
-    frame.end = writeFrame(frame, draft, 0, this.valueBytesMax ?? Number.POSITIVE_INFINITY);
-    frame.isRetired = true;
-    return frame;
+  /** @throws HengeError as `issue` does */
+  frame(call: Call, draft: Draft): void {
+    this.#frames.write(call, draft, this.valueBytesMax ?? Number.POSITIVE_INFINITY);
   }
 
   /** Sends a call that no node has had yet, as `issue` sends a draft. */
@@ -355,9 +358,10 @@ export class RequestRouter {
     this.#issued++;
     const slot = slotOf(call.key);
     const link = this.#linkFor(call, slot);
-    if (this.#isUnreachable(link, call.isOrdinaryRead ? slot : undefined, this.msLeft(call.deadlineAt)))
+    if (link?.isDoubtful === false) this.#begin(call, begun, () => this.#adopt(link, call));
+    else if (this.#isUnreachable(link, call.isOrdinaryRead ? slot : undefined, this.msLeft(call.deadlineAt)))
       call.fail(this.#map.unreachable(link));
-    else this.#begin(call, begun, (own) => this.#route(own));
+    else this.#begin(call, begun, () => this.#sendInDoubt(call, link));
   }
 
   /** Tells the node that responds at this level how reads of the key have ended, if it can be told. */
@@ -448,7 +452,8 @@ export class RequestRouter {
 
   #begin(call: Call, begun: Begun | undefined, take: (call: Call) => void): void {
     this.#deadlines.start();
-    if (this.sharedReads.joinUnsent(call, begun)) return;
+    if (call.opcode === Opcode.GET && this.sharedReads.joinUnsent(call, begun)) return;
+    if (call.opcode !== Opcode.GET) this.sharedReads.reset();
     begun?.(call);
     take(call);
   }

@@ -1,7 +1,7 @@
 /** The real client on the virtual network. Only its sockets, its clock and its timers are replaced. */
 
 import type { Random } from '../../../rig/random.js';
-import { type Begun, type FrameBuffer, ResultKind } from '../../../src/client/calls/call.js';
+import { type Begun, type Call, ResultKind } from '../../../src/client/calls/call.js';
 import { copyOfDraft, type Draft } from '../../../src/client/calls/request.js';
 import { type ConnectOptions, Henge, HengeError } from '../../../src/client/index.js';
 import { type LockEnvironment, realEnvironment } from '../../../src/client/locks/environment.js';
@@ -173,8 +173,12 @@ class SimRouter extends RequestRouter {
     return { ...realEnvironment(), clientId: name, host: name, pid: 1 };
   }
 
-  override frameOf(draft: Draft): FrameBuffer {
-    return super.frameOf(adjusted(draft));
+  override callOf(draft: Draft, isFinal?: boolean): ReturnType<RequestRouter['callOf']> {
+    return super.callOf(adjusted(draft), isFinal);
+  }
+
+  override frame(call: Call, draft: Draft): void {
+    super.frame(call, adjusted(draft));
   }
 
   override issue(draft: Draft, begun?: Begun): Promise<unknown> {

@@ -6,13 +6,12 @@
  */
 
 import { Opcode } from '../../../protocol/index.js';
-import { type Call, FrameBuffer, Mark } from '../../calls/call.js';
+import { Mark } from '../../calls/call.js';
+import { WaitingFrames } from '../waiting-frames.js';
 import type { Lane } from './lane.js';
 import type { Ticket } from './ticket.js';
 import type { WaitingReads } from './waiting-reads.js';
 
-/** Small frames share their memory. */
-const FRAME_BUFFER_BYTES = 64 * 1_024;
 /** Roughly the memory of a waiting request besides its frame. */
 const TICKET_BYTES = 512;
 
@@ -22,14 +21,14 @@ export class WaitingCalls {
   bulkBytes = 0;
   /** The lanes in which requests wait. */
   readonly lanes = new Set<Lane>();
-  #buffer: FrameBuffer | undefined;
+  readonly #frames = new WaitingFrames();
 
   constructor(private readonly reads: WaitingReads) {}
 
   /** Copies the frame, so the call's buffer may be reused. */
   add(ticket: Ticket<Lane>, sinceMs: number): void {
     const { call, bulk } = ticket;
-    this.#keepFrame(call);
+    this.#frames.keep(call);
     this.#enter(ticket, ticket.lane);
     ticket.sinceMs = sinceMs;
     ticket.isWaiting = ticket.wasPaced = true;
@@ -72,20 +71,5 @@ export class WaitingCalls {
     const { lane } = ticket;
     lane.remove(ticket);
     if (lane.waiting === 0) this.lanes.delete(lane);
-  }
-
-  #keepFrame(call: Call): void {
-    const { bytes, start } = call;
-    if (2 * bytes > FRAME_BUFFER_BYTES) {
-      call.detach();
-      return;
-    }
-    if (this.#buffer === undefined || this.#buffer.end + bytes > FRAME_BUFFER_BYTES)
-      this.#buffer = new FrameBuffer(FRAME_BUFFER_BYTES);
-    const buffer = this.#buffer;
-    call.buffer.bytes.copy(buffer.bytes, buffer.end, start, start + bytes);
-    call.buffer = buffer;
-    call.start = buffer.end;
-    buffer.end += bytes;
   }
 }

@@ -194,12 +194,11 @@ export class Window {
   holds(call: Call, behind: readonly Queued[], onLeave: (isSent: boolean) => void): void {
     const ticket = ticketOf(call);
     ticket.onLeave = onLeave;
+    const { isBulk } = ticket.lane;
     const pressing = behind.find(({ request, deadlineMs }) =>
-      ticket.lane.isBulk === (request.pacing?.bulk !== undefined)
-        ? 2 * deadlineMs < ticket.deadlineMs
-        : ticket.lane.isBulk,
+      isBulk === (request.pacing?.bulk !== undefined) ? 2 * deadlineMs < ticket.deadlineMs : isBulk,
     );
-    const lane = pressing && this.#ticketFor(pressing.request, pressing.request.pacing?.bulk, pressing.deadlineMs).lane;
+    const lane = pressing && this.#ticketFor(call, pressing.request.pacing?.bulk, pressing.deadlineMs).lane;
     if (lane === undefined || lane === ticket.lane) return;
     this.waiting.move(ticket, lane);
     this.#sendSoon();
