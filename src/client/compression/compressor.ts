@@ -13,7 +13,7 @@ import {
   compressInPool,
   isTooLarge,
 } from '../codec/compression.js';
-import type { Encoder } from '../order/key-queue.js';
+import type { Encoder } from '../order/held-calls.js';
 
 export class Compressor implements Encoder {
   #bytesInPool = 0;

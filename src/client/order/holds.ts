@@ -2,7 +2,7 @@
  * The reasons for which a request waits in the queue of its key. Only the key's first unsent request is anywhere else:
  * in a window (connection/window/window.ts) or a pause (calls/pauses.ts). That place then holds the queue.
  *
- * A further reason is a row here, and a line in KeyQueue.holdOf.
+ * A further reason is a row here, and a line in HeldCalls.holdOf.
  */
 
 import { HengeError, type HengeErrorCode } from '../base/errors.js';

@@ -30,9 +30,8 @@ export class MarkerRead {
   }
 
   /** Resolves when `marker` or `error` is set. */
-  async ended(): Promise<void> {
-    await this.responded;
-    await this.#refilled;
+  ended(): Promise<void> {
+    return this.responded.then(() => this.#refilled);
   }
 }
 

@@ -20,7 +20,7 @@ import { requestError } from '../calls/request-error.js';
 import { errorOf } from '../calls/response.js';
 import { hasWrapper } from '../codec/codec.js';
 import { headIn } from '../large/chunks.js';
-import type { Writer } from '../order/key-queue.js';
+import type { Writer } from '../order/held-calls.js';
 import { isTake } from '../order/place.js';
 import { type FollowUpParts, FollowUps, reported, type Write } from './follow-ups.js';
 
