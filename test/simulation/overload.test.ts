@@ -229,3 +229,17 @@ it('a returning node is sent the items that were touched meanwhile, but not thos
   const values = await run(story, (cache) => cache.getMany(PAGES));
   expect(values.filter((value, at) => value !== (at % 10 === 0 ? PAGE : `${at}`))).toEqual([]);
 });
+
+it('a hot key gets its share of an overloaded link, and its writes keep their order', async () => {
+  using story = await begin();
+  narrow(story);
+  const keyAt = (at: number): string => (at % 2 === 0 ? pageAt(0) : pageAt(1 + (at % 599)));
+  const outcomes = await run(story, (cache) =>
+    offer(2_400, PAGE_MS / 3, (at) => cache.set(keyAt(at), `${at} ${PAGE}`)),
+  );
+  const [hot = 0, others = 0] = [0, 1].map((rest) => servedOf(outcomes.filter((_, at) => at > 900 && at % 2 === rest)));
+  expect(hot + others).toBeGreaterThan(0.9 * 500);
+  expect(Math.min(hot, others)).toBeGreaterThan((hot + others) / 4);
+  const last = outcomes.findLastIndex((outcome, at) => outcome === 'ok' && at % 2 === 0);
+  expect(await run(story, (cache) => cache.get(pageAt(0), LONG_TIMEOUT))).toBe(`${last} ${PAGE}`);
+});
