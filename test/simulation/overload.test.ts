@@ -1,6 +1,7 @@
 /** What a client does when it offers a node more than the link carries, and when it only seems to. */
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import type { Henge, HengeError } from '../../src/client/index.js';
+import { replaceEnvironment } from './order/environment.js';
 import { LONG_TIMEOUT, Story } from './story.js';
 import { Bottleneck } from './world/bottleneck.js';
 import { keyInSlot } from './world/keys.js';
@@ -242,4 +243,41 @@ it('a hot key gets its share of an overloaded link, and its writes keep their or
   expect(Math.min(hot, others)).toBeGreaterThan((hot + others) / 4);
   const last = outcomes.findLastIndex((outcome, at) => outcome === 'ok' && at % 2 === 0);
   expect(await run(story, (cache) => cache.get(pageAt(0), LONG_TIMEOUT))).toBe(`${last} ${PAGE}`);
+});
+
+it('a list with a deadline keeps it behind the waiting items of a job', async () => {
+  using story = await begin();
+  narrow(story);
+  const pairs = PAGES.map((key) => [key, PAGE] as const);
+  const tookMs = await run(story, async (cache) => {
+    const [job, beganMs] = [cache.setMany(pairs), Date.now()];
+    await cache.setMany(pairs.slice(-100), { deadlineMs: 500 }).catch(() => undefined);
+    const endedMs = Date.now();
+    await job;
+    return endedMs - beganMs;
+  });
+  expect(tookMs).toBeLessThan(600);
+});
+
+it('a delete comes after the waiting reads of two lists', async () => {
+  using story = await begin();
+  narrow(story);
+  const key = PAGES.at(-1) as string;
+  const values = await run(story, async (cache) => {
+    const lists = [cache.getMany(PAGES), cache.getMany(PAGES.slice(-60), LONG_TIMEOUT)];
+    await cache.delete(key);
+    return (await Promise.all(lists)).map((list) => list.at(-1));
+  });
+  expect(values).toEqual([PAGE, PAGE]);
+});
+
+it('a burst of tagged sets keeps to unsentBytesMax', async () => {
+  using story = await begin();
+  onTestFinished(replaceEnvironment(story.world.random.fork()));
+  story.connect({ unsentBytesMax: 65_536 });
+  await run(story, (cache) => cache.set(pageAt(0), PAGE, { tags: ['tag'] }));
+  const outcomes = await run(story, (cache) =>
+    Promise.all(PAGES.slice(0, 100).map((key) => offer(1, 0, () => cache.set(key, PAGE, { tags: ['tag'] })))),
+  );
+  expect(failuresOf(outcomes.flat())).toEqual(['QUEUE_FULL']);
 });

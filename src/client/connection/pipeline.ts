@@ -60,6 +60,8 @@ export interface PipelineEvents {
   dismissed(): void;
   /** Takes back a call that has waited for the window, if its slot has moved meanwhile. */
   rerouted(call: Call): boolean;
+  /** A write has left the window. Reads may have passed it, and later ones must not share their requests. */
+  writeReleased(): void;
 }
 
 /** Holds a batch of 64 requests of a kilobyte; larger frames get a frame buffer of their own. */
@@ -255,9 +257,9 @@ export class Pipeline implements FrameSink, Flushed, Sender {
   /** Takes a call whose frame was already written, for this node or another one. The call fails if there is no room. */
   adopt(call: Call): void {
     this.onDemand?.();
+    const isNew = call.pipeline === undefined && call.attempts === 0 && !call.isPart;
     // The items of a bulk call wait in the window for room.
-    const isFull = !this.#pending.makeRoom() && call.pacing?.bulk === undefined;
-    const refusal = this.refusal?.() ?? (isFull ? this.#full('requests in flight') : undefined);
+    const refusal = this.refusal?.() ?? (call.pacing?.bulk === undefined ? this.#lackOfRoom(isNew) : undefined);
     if (refusal !== undefined) {
       call.fail(refusal);
       return;
@@ -265,9 +267,9 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     const { pacing, attempts } = call;
     const msLeft = this.deadlines.msLeft(call.deadlineAt, this.readClock());
     const deadlineMs = pacing?.bulk !== undefined && attempts <= RENEWED_ATTEMPTS_MAX ? pacing.deadlineMs : msLeft;
-    const isNew = call.pipeline === undefined && attempts === 0 && !call.isPart;
     call.pacing = undefined;
     call.pipeline = this;
+    this.#pending.makeRoom();
     if (this.window.admit(call, pacing?.bulk, deadlineMs, this.#steadyMs))
       this.#admit(call, !isNew || this.#isShort(msLeft), this.#clockMs);
   }
@@ -276,6 +278,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     if (this.#hasRedirected && call.pacing?.bulk !== undefined && this.events.rerouted(call)) return;
     this.#hasRedirected &&= this.window.waiting.count > 0;
     this.#pending.makeRoom();
+    if (call.opcode !== Opcode.GET) this.events.writeReleased();
     this.#admit(call);
   }
 
@@ -728,9 +731,13 @@ export class Pipeline implements FrameSink, Flushed, Sender {
   #refusalOf(deadlineMs: number): HengeError | undefined {
     if (this.refusal !== undefined) return this.refusal();
     if (this.isGivenUp(deadlineMs)) return unreachableError(this.lostBy);
-    if (this.#batchBytes >= this.limits.unsentBytesMax) return this.#full('bytes unsent');
-    if (!this.#pending.makeRoom()) return this.#full('requests in flight');
-    return undefined;
+    return this.#lackOfRoom(true);
+  }
+
+  /** The bytes of a call that is not new were counted before. */
+  #lackOfRoom(isNew: boolean): HengeError | undefined {
+    if (isNew && this.#batchBytes >= this.limits.unsentBytesMax) return this.#full('bytes unsent');
+    return this.#pending.makeRoom() ? undefined : this.#full('requests in flight');
   }
 
   /** Made once, since each call gets a copy with its own key. */

@@ -209,7 +209,8 @@ export class LargeValues {
       this.#seen.delete(idOf(key));
     if (opcode === Opcode.DELETE && !this.#areDeletesDescribed) {
       const job = jobOf(write);
-      // The read travels just ahead of the delete. If it fails, the chunks are left to expiry and eviction.
+      // The read travels just ahead of the delete. If it fails, or an overload holds it back, the chunks are left to
+      // expiry and eviction.
       const head = this.chunks.present(job).then(
         (present) => present?.head,
         () => undefined,

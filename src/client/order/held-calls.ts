@@ -51,7 +51,9 @@ type Timed = Pick<Place, 'opcode' | 'deadlineAt' | 'deadlineMs'> & Partial<Pick<
 export abstract class HeldCalls extends StartedWrites {
   protected waiting: Fifo<Place> | undefined = undefined;
   /** When this client last ended work of its own on the key. */
-  protected progressAt = 0;
+  #progressAt = 0;
+  /** When a bulk call's request last left its window. Only bulk calls without a deadline of their own count from it. */
+  protected listedAt = 0;
   /** When the last stamp came. A tagged value takes a read two round trips, so its deadline begins anew then. */
   #stampedAt = 0;
   /** The sequences of the last write that is no touch, and of the last that is no delete either. */
@@ -99,11 +101,14 @@ export abstract class HeldCalls extends StartedWrites {
     const inWindow = next && this.inWindowBefore(next);
     if (first === undefined && next?.state === 'compressing') return HOLDS.compression;
     if (first?.isUpload) return HOLDS.upload;
-    if (isPacedItem(first === undefined ? inWindow : first.call)) return HOLDS.list;
+    const bulk = place?.call?.pacing?.bulk;
+    const lastsWithProgress = place === undefined || bulk?.renewsDeadlines === true;
+    if (inWindow === undefined ? isPacedItem(first?.call) : lastsWithProgress && isPacedItem(inWindow))
+      return HOLDS.list;
     if (first?.call?.is(Mark.AWAITS_COPIES)) return HOLDS.absentCopies;
     if (this.router.isInDoubt(this.key)) return HOLDS.lostLeader;
     if (place !== undefined && !isOrdinaryRead(place) && levelOf(place) >= this.#notReadyLevel) return HOLDS.notReady;
-    if (inWindow !== undefined) return HOLDS.noRoom;
+    if (inWindow !== undefined && bulk === undefined) return HOLDS.noRoom;
     return first === undefined && next?.state === 'stamping' ? HOLDS.stamp : HOLDS.earlierWrite;
   }
 
@@ -111,9 +116,9 @@ export abstract class HeldCalls extends StartedWrites {
   deadlineOf({ opcode, deadlineAt, deadlineMs, clear, call }: Timed): number {
     this.#noteStamping();
     // A bulk call without a deadline of its own lasts as long as there is progress.
-    const clearedAt = call?.pacing?.bulk?.renewsDeadlines ? (clear?.progressAt ?? 0) : 0;
+    const renewedAt = call?.pacing?.bulk?.renewsDeadlines ? Math.max(clear?.progressAt ?? 0, this.listedAt) : 0;
     const stampedAt = opcode === Opcode.GET ? this.#stampedAt : 0;
-    return Math.max(deadlineAt, Math.max(this.progressAt, clearedAt, stampedAt) + deadlineMs);
+    return Math.max(deadlineAt, Math.max(this.#progressAt, renewedAt, stampedAt) + deadlineMs);
   }
 
   /** Only the steady time of a stamp counts for the calls behind it, and not what a slow event loop adds. */
@@ -121,7 +126,7 @@ export abstract class HeldCalls extends StartedWrites {
     const next = this.first === undefined ? this.nextWaiting() : undefined;
     if (next?.state !== 'stamping') return;
     const nowMs = this.router.now;
-    this.progressAt = Math.max(this.progressAt, nowMs - (this.router.steadyAt(nowMs) - next.steadySinceMs));
+    this.#progressAt = Math.max(this.#progressAt, nowMs - (this.router.steadyAt(nowMs) - next.steadySinceMs));
   }
 
   /** The deadline for a request that is sent now. @throws HengeError if a response could not come within it */
@@ -190,7 +195,7 @@ export abstract class HeldCalls extends StartedWrites {
     const code = error instanceof HengeError && error.retryable ? error.code : undefined;
     const isNotReady = code === 'NOT_READY' || code === 'NOT_ENOUGH_REPLICAS';
     this.#notReadyLevel = isNotReady ? Math.min(levelOf(write), 1) : Number.POSITIVE_INFINITY;
-    if (code === undefined && (write.isUpload || isPacedItem(write.call))) this.progressAt = this.router.now;
+    if (code === undefined && (write.isUpload || isPacedItem(write.call))) this.#progressAt = this.router.now;
   }
 
   protected holdBehindClear(place: Place): void {
@@ -222,7 +227,7 @@ export abstract class HeldCalls extends StartedWrites {
     if (encoder?.tryEncode(draft) === false) {
       place.state = 'compressing';
       await encoder.encodeLater(draft);
-      if (this.earliest === place.sequence) this.progressAt = router.now;
+      if (this.earliest === place.sequence) this.#progressAt = router.now;
     }
     place.deadlineMs = draft.deadlineMs;
     place.deadlineAt = router.now + draft.deadlineMs;
@@ -268,7 +273,7 @@ export abstract class HeldCalls extends StartedWrites {
 export const isPacedItem = (call: Call | undefined): boolean =>
   call?.pacing?.bulk !== undefined && call.attempts === 0 && call.pacing.wasPaced;
 
-export const isIndependentWrite = (place: Place): boolean => place.opcode !== Opcode.GET && !needsCopies(place);
+const isIndependentWrite = (place: Place): boolean => place.opcode !== Opcode.GET && !needsCopies(place);
 
 const keepsTtl = ({ opcode, flags }: RequestKind): boolean =>
   opcode === Opcode.SET && (flags & RequestFlag.KEEP_TTL) !== 0;

@@ -15,7 +15,7 @@ import type { Draft } from '../calls/request.js';
 import { errorOf } from '../calls/response.js';
 import type { Clear } from './clears.js';
 import { issueRun, type Run, runOf } from './coalescing.js';
-import { HeldCalls, type HeldParts, isIndependentWrite, isPacedItem, levelOf } from './held-calls.js';
+import { HeldCalls, type HeldParts, isPacedItem, levelOf } from './held-calls.js';
 import { lateError } from './holds.js';
 import type { KeyTable } from './key-table.js';
 import { type Candidate, isBlind, isTake, NO_WRITE, Place, type RequestKind, signatureOf } from './place.js';
@@ -173,8 +173,7 @@ export class KeyQueue extends HeldCalls implements ReadQueue {
     if (next === undefined) return;
     // A pause may last long, and a write that needs no absent copies need not wait for it.
     const awaitsCopies = first?.state === 'returned' && first.request.is(Mark.AWAITS_COPIES);
-    if (awaitsCopies && isIndependentWrite(this.waiting?.last as Place))
-      first.request.fail(errorOf(Status.NOT_READY, '', first.request));
+    if (awaitsCopies && first.isInTheWay) first.request.fail(errorOf(Status.NOT_READY, '', first.request));
     const holder = this.inWindowBefore(next);
     if (holder === undefined) return;
     const behind = this.#lastSingle?.state === 'ready' ? [next, this.#lastSingle] : [next];
@@ -184,7 +183,7 @@ export class KeyQueue extends HeldCalls implements ReadQueue {
   /** The key has had its turn in the window. Its calls follow at once, or else a hot key would get one in each round. */
   #takeTurn(sent: Call): void {
     if (!sent.is(Mark.HAS_TURN)) this.#turnUpTo = this.waiting?.last?.sequence ?? NO_WRITE;
-    if (isPacedItem(sent)) this.progressAt = this.router.now;
+    if (isPacedItem(sent)) this.listedAt = this.router.now;
     this.#advance();
   }
 
@@ -276,7 +275,7 @@ export class KeyQueue extends HeldCalls implements ReadQueue {
   #runFrom(first: Place, runsAlone: boolean): Run | undefined {
     const { router } = this;
     const pipelined = runsAlone || !router.keepsOrder(this.key) ? 1 : this.#windowFor(first);
-    if (pipelined === WINDOW_MAX) return undefined;
+    if (pipelined === WINDOW_MAX || first.draft !== undefined) return undefined;
     const run = runOf(this.waiting as Fifo<Place>, router.now);
     return run !== undefined && run.places.length > pipelined ? run : undefined;
   }

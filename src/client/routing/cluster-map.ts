@@ -47,7 +47,7 @@ import { SeedLinks } from './seed-links.js';
 import { Waiters } from './waiters.js';
 import { Watches } from './watches.js';
 
-export interface ClusterEvents extends Pick<LinkEvents, 'forwarding' | 'direct'> {
+export interface ClusterEvents extends Pick<LinkEvents, 'forwarding' | 'direct' | 'writeReleased'> {
   topology(topology: Topology): void;
   /** The first topology of a cluster that has replaced the one before. */
   replaced(topology: Topology): void;
@@ -384,6 +384,7 @@ export class ClusterMap {
       doubtChanged: () => this.#doubtChanged(link),
       forwarding: this.events.forwarding,
       direct: this.events.direct,
+      writeReleased: this.events.writeReleased,
     });
     return link;
   }

@@ -52,7 +52,7 @@ import { copiesOf } from './quorum.js';
 import type { Topology } from './routes.js';
 import type { Watchable } from './watches.js';
 
-export interface RouterEvents extends Omit<ClusterEvents, 'refused' | 'lost' | 'returned'> {
+export interface RouterEvents extends Omit<ClusterEvents, 'refused' | 'lost' | 'returned' | 'writeReleased'> {
   /** Number of reads that other copies served instead of the leader, since the last such event. */
   degraded(count: number): void;
 }
@@ -117,6 +117,7 @@ export class RequestRouter {
         refused: (link, call, status, epoch) => this.#refused(link, call, status, epoch),
         lost: (link, calls, error) => this.#lost(link, calls, error),
         returned: (link, calls) => this.#returned(link, calls),
+        writeReleased: () => this.sharedReads.reset(),
       },
       this.#deadlines,
       random,

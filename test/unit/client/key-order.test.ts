@@ -125,3 +125,10 @@ it('later calls wait while ifAbsent replaces an invalidated value', async () => 
   const calls = [cache.set('k', 'new', { ifAbsent: true, tags: ['t'] }), cache.get('k'), cache.delete('k')];
   expect(await Promise.all(calls)).toEqual([expect.any(String), 'new', true]);
 });
+
+it('a large value is stored although a long queue waits behind it', async () => {
+  await using cache = fakeHenge({ largeValues: true, deadlineMs: 60_000 });
+  const calls = [cache.set('k', NOISE), cache.set('k', NOISE.subarray(1))];
+  await Promise.all([...calls, ...Array.from({ length: 20 }, () => cache.touch('k', '1h'))]);
+  expect((await cache.get<Buffer>('k'))?.length).toBe(NOISE.length - 1);
+});

@@ -34,7 +34,13 @@ beforeEach(() => {
     () => false,
   );
   const ignored = (): void => {};
-  const events = { refused: ignored, pushed: ignored, dismissed: ignored, rerouted: () => false };
+  const events = {
+    refused: ignored,
+    pushed: ignored,
+    dismissed: ignored,
+    writeReleased: ignored,
+    rerouted: () => false,
+  };
   pipeline = new Pipeline(
     { inFlightMax: 10, unsentBytesMax: 1_024, sizes: new SizesByPrefix(), waitingReads: new WaitingReads() },
     deadlines,

@@ -28,6 +28,7 @@ export class Ticket<Lane = unknown> implements Pacing {
   next: Ticket<Lane> | undefined = undefined;
   /** Of a waiting read: see WaitingReads. */
   keyHash = 0;
+  earlierRead: Ticket | undefined = undefined;
   /** Continues the queue of its key, if further calls wait there. */
   onLeave: ((isSent: boolean) => void) | undefined = undefined;
   readonly fetchesValue: boolean;

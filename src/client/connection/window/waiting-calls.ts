@@ -32,7 +32,7 @@ export class WaitingCalls {
     this.#enter(ticket, ticket.lane);
     ticket.sinceMs = sinceMs;
     ticket.isWaiting = ticket.wasPaced = true;
-    if (call.opcode === Opcode.GET) ticket.keyHash = this.reads.add(call);
+    if (call.opcode === Opcode.GET) this.reads.add(ticket);
     this.count++;
     if (bulk === undefined) return;
     bulk.waiting++;
@@ -43,7 +43,7 @@ export class WaitingCalls {
     const { call, bulk } = ticket;
     this.#leave(ticket);
     ticket.isWaiting = false;
-    if (call.opcode === Opcode.GET) this.reads.delete(call, ticket.keyHash);
+    if (call.opcode === Opcode.GET) this.reads.delete(ticket);
     ticket.onLeave?.(false);
     this.count--;
     if (bulk === undefined) return;
