@@ -69,7 +69,7 @@ export class Pauses {
       call.fail(new HengeError('QUEUE_FULL', `over ${PAUSED_MAX} requests are waiting to be sent again`));
       return;
     }
-    const id = `${cause} ${status} ${isBrief} ${delayMs > 0} ${call.isWrite} ${call.level} ${call.is(Mark.AWAITS_COPIES)}`;
+    const id = [cause, status, isBrief, delayMs > 0, call.isWrite, call.level, call.is(Mark.AWAITS_COPIES)].join();
     const known = this.#byId.get(id);
     const pause = known ?? { id, status, isBrief, calls: new Map(), timer: undefined, dueAt: Infinity };
     this.#byId.set(id, pause);

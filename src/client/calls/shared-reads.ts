@@ -196,7 +196,7 @@ const MIX = 0x9e3779b1 | 0;
 
 const bucketOf = (hash: number): number => Math.imul(hash, MIX) >>> (32 - BUCKET_BITS);
 
-/** The hash of the key in the frame that begins at `start`. It takes four bytes a step, which a string does not allow. */
+/** The hash of the key in the frame at `start`. It takes four bytes a step, which a string does not allow. */
 export function keyHashAt(view: DataView, start: number): number {
   let hash = view.getUint16(start + 12, true);
   let at = start + REQUEST_HEADER_BYTES + view.getUint8(start + 14);

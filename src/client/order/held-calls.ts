@@ -1,6 +1,6 @@
 /**
- * The back of a key's queue: the calls that wait. This file knows why they wait (holds.ts), how long they may, and which
- * writes a read is behind. It also completes the value of a waiting set. key-queue.ts starts the calls.
+ * The back of a key's queue: the calls that wait. This file knows why they wait (holds.ts), how long they may, and
+ * which writes a read is behind. It also completes the value of a waiting set. key-queue.ts starts the calls.
  *
  * Deadlines run while calls wait for the cluster, but not while this client compresses or uploads a value of the key.
  */

@@ -180,7 +180,7 @@ export class KeyQueue extends HeldCalls implements ReadQueue {
     holder.pipeline?.window.holds(holder, behind, (isSent) => (isSent ? this.#takeTurn(holder) : this.changed()));
   }
 
-  /** The key has had its turn in the window. Its calls follow at once, or else a hot key would get one in each round. */
+  /** The key has had its turn in the window. Its calls follow at once, or a hot key would get one a round. */
   #takeTurn(sent: Call): void {
     if (!sent.is(Mark.HAS_TURN)) this.#turnUpTo = this.waiting?.last?.sequence ?? NO_WRITE;
     if (isPacedItem(sent)) this.listedAt = this.router.now;

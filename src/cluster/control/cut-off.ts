@@ -163,7 +163,7 @@ export class CutOff {
     if (isCutOffByOwnReport(self, { unreachable: stalling }, links)) member.giveUpLease();
   }
 
-  /** A lease that holds for its whole life after a report was renewed meanwhile, so others can declare the node away. */
+  /** A lease that holds for its whole life after a report was renewed, so others can declare the node away. */
   #isCutOffUnreported(links: Links, nowMs: number): boolean {
     const { self, ttlMs, member, isKnownAway } = this.parts;
     const { copies: own, hasLease } = member;

@@ -1,5 +1,6 @@
 /**
- * Tells whether the registry carries this node's reports of broken links (docs/internals/replication.md, rule 29). Pure.
+ * Tells whether the registry carries this node's reports of broken links (docs/internals/replication.md, rule 29).
+ * Pure.
  *
  * A lease does not show that: its renewals are small, and pass a path that drops the large packets of records. The
  * proof is the node's own alive record, which has been written and read when the registry's watch reports it.

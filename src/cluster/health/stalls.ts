@@ -15,7 +15,7 @@ export class Stalls {
   #isStalled = false;
   #last: { readonly atMs: number; readonly connection: number | undefined; readonly isAgain: boolean } | undefined;
 
-  /** `connection`, where it is known: a second stall of the same one does not count, since a full link has such gaps. */
+  /** `connection`, if known: a second stall of the same one does not count, since a full link has such gaps. */
   look(silentMs: number, nowMs: number, connection?: number): void {
     const last = this.#last !== undefined && nowMs - this.#last.atMs < RECURS_WITHIN_MS ? this.#last : undefined;
     const isStalled = silentMs >= STALL_MS;
