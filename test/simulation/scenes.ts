@@ -270,7 +270,11 @@ const ALL: readonly Scene[] = [
     STOP,
     FAILOVER,
   ),
-  usual('found: a publisher that was cut off admits that it went on without a sink', withDemotions(1_273_535_925), GAP),
+  usual(
+    'found: a publisher that was cut off admits that it went on without a sink',
+    { ...withDemotions(1_273_535_925), faults: ['isolated for long'], safetyMs: 8_000, pauseMs: 150 },
+    GAP,
+  ),
   usual('found: a node admits that its killed worker went on without a sink', seedWorldOf(1_087_756_089), GAP),
   usual(
     'found: a restarted node knows nothing of the feeds that ended before',
