@@ -99,6 +99,9 @@ export class Caller {
     this.#enter(async () => {
       const { world, random } = this;
       const beganMs = world.schedule.nowMs;
+      // The clock of tags is created at `one`, and the model has no lost writes. So it must be there before an outage.
+      if (this.#habits.hasTags && !isPlanned(this.plot.story))
+        await this.#client.call((henge) => henge.namespace(this.name).stamp());
       while (!this.#isStopped) {
         const isHurried = this.isHurried || world.view.next !== undefined;
         const hasCallsLeft = this.#made < CALLS_AHEAD_MAX + (world.schedule.nowMs - beganMs) * CALLS_PER_MS_MAX;
