@@ -103,6 +103,27 @@ TEST("requests that wait for room keep their order and their deadlines, and did 
   }
 }
 
+TEST("small requests do not wait for each other because of a queue that other connections have caused") {
+  Mesh mesh({2});
+  std::deque<RedisClient> clients;
+  // The forwarder learns that their responses are small.
+  for (int i = 0; i < 20; i++) {
+    clients.emplace_back(mesh);
+    for (int asked = 0; asked < 50; asked++) clients.back().ask("GET " + mesh.key(1));
+  }
+  for (const uint64_t roundTripMs : {0U, 0U, 100U, 300U, 500U, 700U, 900U}) {
+    mesh.way(1, 2).holdsResponses = true;
+    clients.front().send(commandOf({"GET", mesh.key(1)}));
+    mesh.pass(roundTripMs);
+    mesh.way(1, 2).holdsResponses = false;
+    mesh.carry();
+  }
+  mesh.way(1, 2).holdsResponses = true;
+  for (RedisClient& client : clients) client.send(commandOf({"INCR", mesh.key(1)}));
+  mesh.carry();
+  CHECK_TEXT(RedisClient(mesh, 2).ask("GET " + mesh.key(1)), "20");
+}
+
 TEST("writes that wait for replicas leave room for other requests") {
   Mesh mesh({2, 2, WriteLevel::ALL});
   mesh.link(2, 1).holdsRequests = true;

@@ -109,6 +109,8 @@ bool Forwarder::fetch(const redis::Origin& origin, uint16_t node, const Operatio
 
 bool Forwarder::hasRoom(const Way& way, uint64_t nowMs) {
   if (way.aheadBytes >= AHEAD_BYTES_MAX) return false;
+  // So few bytes add nothing to the queue, which is then that of other connections on the link.
+  if (way.aheadPlainBytes < COST_MIN) return true;
   return !way.meter.isStanding(nowMs) || way.aheadBytes <= way.meter.bytesFor(AHEAD_QUEUE_MS);
 }
 
@@ -117,8 +119,9 @@ void Forwarder::passAhead(Way& way, uint32_t id, uint64_t nowMs) {
   std::optional<Ahead> last;
   for (; !way.ahead.empty() && static_cast<int32_t>(id - way.ahead.front().id) >= 0; way.ahead.pop_front()) {
     last = way.ahead.front();
-    way.aheadBytes -= last->cost;
-    way.meter.addDelivered(last->cost);
+    way.aheadBytes -= last->cost();
+    way.aheadPlainBytes -= last->bytes;
+    way.meter.addDelivered(last->cost());
   }
   if (last) way.meter.measure(nowMs - std::min(nowMs, last->sentAtMs), last->wasAlone, nowMs);
 }
@@ -141,8 +144,9 @@ void Forwarder::send(Way& way, const Awaited& awaited, std::string_view bytes, s
     writer->order.note(static_cast<uint32_t>(awaited.ticket), false);
     writer->forwarding.relayedIds[static_cast<uint32_t>(awaited.ticket)] = id;
   }
-  way.ahead.push_back({id, std::max(cost, COST_MIN), nowMs, way.ahead.empty()});
-  way.aheadBytes += way.ahead.back().cost;
+  way.ahead.push_back({id, cost, nowMs, way.ahead.empty()});
+  way.aheadBytes += way.ahead.back().cost();
+  way.aheadPlainBytes += cost;
   std::string* const outbox = outboxes_.of(way.connection);
   if (awaited.isBatch && !awaited.isFetch) return appendTasks(outbox, id, awaited.flags, bytes);
   const auto deadlineMs = static_cast<uint16_t>(awaited.hasDeadline ? awaited.overdueMs - nowMs : 0);

@@ -117,9 +117,10 @@ class Forwarder {
  private:
   struct Ahead {
     uint32_t id;
-    size_t cost;
+    size_t bytes;
     uint64_t sentAtMs;
     bool wasAlone;
+    size_t cost() const { return std::max(bytes, COST_MIN); }
   };
   // When tasks have found no connection to a node.
   struct Missed {
@@ -139,6 +140,7 @@ class Forwarder {
     std::unordered_map<uint32_t, Awaited> awaited;
     std::deque<Ahead> ahead;  // requests after the last one that got a response
     size_t aheadBytes = 0;
+    size_t aheadPlainBytes = 0;  // the same without COST_MIN for each request
     QueueMeter meter;          // of the requests ahead
     size_t responseBytes = 0;  // the largest of the recent responses
     Lanes lanes;
