@@ -162,16 +162,18 @@ export abstract class StartedWrites implements WriteList {
 
   protected resendParked(): void {
     if (this.parked === 0 || this.parked < this.count) return;
-    if (this.#overtaking === undefined) this.#keepFirst();
+    this.#keepFirst();
     const writes = this.all();
     this.parked = 0;
     for (const write of writes) write.state = write.call?.isSettled ? 'running' : 'sent';
     for (const { resume } of writes) resume?.();
   }
 
+  /** A repeated write may have to wait in a pause or a window, and those keep no order. */
   #keepFirst(): void {
     // A write whose condition did not hold is refused late if no replica confirms that. Its followers have run by then.
     for (const write of this.all()) {
+      if (write.isRefused && this.#overtaking?.endIfSuperseded(write)) continue;
       if (write.position < this.#ranUpTo && write.resume !== undefined && needsCopies(write))
         write.call?.fail(errorOf(Status.NOT_READY, '', write.call));
     }
@@ -183,6 +185,8 @@ export abstract class StartedWrites implements WriteList {
     // After one redirect they follow at once. Behind further refusals they would only add load.
     this.isClosed = !first?.isRefused || (first.call as Call).attempts > 1;
     for (const write of others) this.#remove(write);
+    // Its followers will get the next positions.
+    if (this.first !== undefined) this.first.position = ++this.#positions;
     this.requeue(others);
   }
 

@@ -50,6 +50,9 @@ export function describePlot(plot: Plot): string[] {
   return [isOpen(plot) ? `${load} at ${factor} times the capacity` : load, event, cluster];
 }
 
-export const OVERLOAD_SCENES: readonly (readonly [string, Plot])[] = LOADS.flatMap((load) =>
-  EVENTS.map((event) => ({ load, event })),
-).map((wishes, at) => [`overload: ${wishes.load}, ${wishes.event}`, overloadPlotOf(at + 1, wishes)]);
+export const OVERLOAD_SCENES: readonly (readonly [string, Plot])[] = [
+  ...LOADS.flatMap((load) => EVENTS.map((event) => ({ load, event }))).map(
+    (wishes, at) => [`overload: ${wishes.load}, ${wishes.event}`, overloadPlotOf(at + 1, wishes)] as const,
+  ),
+  ['found: two writes that an older node refused swapped in the window', overloadPlotOf(1_128_865_073)],
+];
