@@ -21,7 +21,7 @@ const LATER_STEPS = 40;
 const IMPAIRMENTS: Kinds<Impairment> = {
   delayMs: [onlySlow(shaped('delay', { delayMs: 100 }))],
   megabitsPerSecond: [onlySlow(shaped('narrow', { megabitsPerSecond: 1 }))],
-  queueMs: [shaped('long-queue', { megabitsPerSecond: 0.3, queueMs: 2_000 })],
+  queueMs: [onlySlow(shaped('long-queue', { megabitsPerSecond: 0.3, queueMs: 2_000 }))],
   loss: [shaped('loss', { loss: 0.05 })],
   mtu: [onlySlow(shaped('small-mtu', { mtu: 576 }))],
   isMtuBlackHole: [shaped('large-packets-dropped', { mtu: 1_400, isMtuBlackHole: true }, EXCLUSION_STEPS)],
