@@ -18,7 +18,7 @@ export class Draft {
   deadlineMs = 0;
   key: Key = '';
   extrasBytes = 0;
-  /** Of a GET: its `Purpose`. */
+  /** A GET has its `Purpose` here. */
   encoding = 0;
   /** Bytes, a string (as UTF-8), a safe integer or a bigint (as i64); undefined: none. */
   value: Uint8Array | string | number | bigint | undefined = undefined;

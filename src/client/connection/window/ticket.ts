@@ -26,7 +26,7 @@ export class Ticket<Lane = unknown> implements Pacing {
   sinceMs = 0;
   previous: Ticket<Lane> | undefined = undefined;
   next: Ticket<Lane> | undefined = undefined;
-  /** Of a waiting read: see WaitingReads. */
+  /** Only a waiting read has it: see WaitingReads. */
   keyHash = 0;
   earlierRead: Ticket | undefined = undefined;
   /** Continues the queue of its key, if further calls wait there. */

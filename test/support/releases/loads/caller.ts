@@ -6,7 +6,7 @@ import type { Side } from './stage.js';
 const CALLS_PER_STEP = 4;
 const HOT_SHARE = 0.7;
 
-/** Whose calls these are. */
+/** The caller that a tally belongs to. */
 export interface Origin {
   readonly side: Side;
   /** The name of a load, or a description of a bystander. */
