@@ -170,6 +170,13 @@ napi_value address(const Call& call, WorkerBox& box) {
   return makeText(call.env(), box.loop() == nullptr ? "" : box.loop()->addressOf(connection));
 }
 
+napi_value redisName(const Call& call, WorkerBox& box) {
+  int32_t number = -1;
+  if (!readConnection(call, &number)) return nullptr;
+  const Connection* connection = box.engine().session().connections().find(number);
+  return makeText(call.env(), connection != nullptr && connection->redis ? connection->redis->client.name : "");
+}
+
 napi_value takeRefusals(const Call& call, WorkerBox& box) {
   const Refusals refusals = box.loop() == nullptr ? Refusals() : box.loop()->takeRefusals();
   return makeRecord(call.env(), "outOfDescriptors, handshakes", refusals.outOfDescriptors, refusals.handshakes);
@@ -349,6 +356,7 @@ std::vector<Method> connectionMethods() {
       {"stopListening", locked<loop<&Loop::stopListening>>},
       {"adopt", locked<adopt>},
       {"address", locked<address>},
+      {"redisName", locked<redisName>},
       {"tls", locked<tls>},
       {"takeRefusals", locked<takeRefusals>},
       {"connect", locked<connect>},

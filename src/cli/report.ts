@@ -137,8 +137,11 @@ async function assessMembers(cluster: Henge, topology: Topology): Promise<Assess
   );
   const { members, ...assessment } = assess(topology, new Map(responses), regionWarnings(regions, Date.now()));
   const nodes = read.map(({ report }, index) => ({ ...report, ...(members[index] as MemberAssessment) }));
+  const names = responses.map(([name]) => name);
   const findings = await Promise.all(
-    assessment.findings.map((finding) => (finding.code === 'overloaded' ? withTraffic : withTag)(cluster, finding)),
+    assessment.findings.map((finding) =>
+      finding.code === 'overloaded' ? withTraffic(cluster, finding, names) : withTag(cluster, finding),
+    ),
   );
   return { epoch, rf, nodes, ...assessment, findings, rebalance, ...(regions && { regions }) };
 }
@@ -156,9 +159,14 @@ async function withTag(cluster: Henge, finding: ClusterFinding): Promise<Cluster
 }
 
 /** Only admins get a response. */
-async function withTraffic(cluster: Henge, finding: ClusterFinding): Promise<ClusterFinding> {
-  const asked = finding.nodes.map((name) => cluster.operate(name, { kind: 'traffic' }, TAG_MS_MAX).catch(() => []));
-  return withCulprits(finding, (await Promise.all(asked)).flat() as Traffic[]);
+async function withTraffic(cluster: Henge, finding: ClusterFinding, names: readonly string[]): Promise<ClusterFinding> {
+  const asked = names.map((name) =>
+    cluster.operate(name, { kind: 'traffic' }, TAG_MS_MAX).then(
+      (response) => ({ name, response: response as Traffic }),
+      () => [],
+    ),
+  );
+  return withCulprits(finding, (await Promise.all(asked)).flat());
 }
 
 /** The primary process responds from its memory. One that hangs must not hold up the command. */

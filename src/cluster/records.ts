@@ -191,6 +191,8 @@ const Vitals = z.object({
   room: z.enum(['enough', 'tight', 'evicting', 'none']),
   /** It slows writers down, which keeps the backlog of a full link short. */
   isThrottling: z.boolean().exactOptional(),
+  /** What its own traffic fills. */
+  saturation: z.enum(['link', 'processor']).exactOptional(),
 });
 export type Vitals = Readonly<z.infer<typeof Vitals>>;
 

@@ -16,27 +16,37 @@ export interface Sight {
 const ADMIN: Sight = { seesClients: true, seesKey: () => true };
 
 /**
- * Adds who causes an overload, from the traffic of its nodes: by bytes if a link is full, and otherwise by requests.
+ * Adds who causes an overload, from the traffic of all members: by bytes if a link is full, and otherwise by requests.
  */
-export function withCulprits<F extends { readonly resources?: readonly Resource[] }>(
+export function withCulprits<F extends { readonly nodes: readonly string[]; readonly resources?: readonly Resource[] }>(
   finding: F,
-  traffics: readonly Traffic[],
+  traffics: readonly { readonly name: string; readonly response: Traffic }[],
   { seesClients, seesKey } = ADMIN,
 ): F {
   const resources = finding.resources?.join();
   const isByRequests = resources === 'processor';
-  const parts = traffics.map(({ clients, keys, byBytes }) => {
-    if (isByRequests) return { clients: clients.map(byRequests), keys: keys.map(byRequests) };
-    const heavy = resources?.includes('network') ? byBytes?.clients : byBytes?.writers;
-    return { clients: heavy ?? [], keys: byBytes?.keys ?? [] };
-  });
-  const all = parts.flatMap((part) => (seesClients ? part.clients : []));
-  // A forwarder repeats the traffic of its own clients.
-  const direct = all.filter(({ name }) => !name.startsWith(FORWARDED));
-  const clients = (traffics.length > 1 && direct.length > 0 ? direct : all).map(({ name, user, address, rate }) => ({
-    label: `${name || 'unnamed'}${user === undefined ? '' : ` as ${user}`} at ${address || 'this machine'}`,
-    rate,
-  }));
+  const partsOf = (nodes: readonly string[]) =>
+    traffics.flatMap(({ name, response: { clients, keys, byBytes } }) => {
+      if (!nodes.includes(name)) return [];
+      if (isByRequests) return { clients: clients.map(byRequests), keys: keys.map(byRequests) };
+      const heavy = resources?.includes('network') ? byBytes?.clients : byBytes?.writers;
+      return { clients: heavy ?? [], keys: byBytes?.keys ?? [] };
+    });
+  const parts = partsOf(finding.nodes);
+  const own = parts.flatMap((part) => (seesClients ? part.clients : []));
+  // A forwarder repeats the traffic of its own clients, and only it knows them.
+  const highestRate = Math.max(0, ...own.map(({ rate }) => rate));
+  const forwarders = own
+    .filter(({ name, rate }) => name.startsWith(FORWARDED) && rate > SHARE_MIN * highestRate)
+    .map(({ name }) => name.slice(FORWARDED.length));
+  const behind = partsOf(forwarders.filter((name) => !finding.nodes.includes(name))).flatMap((part) => part.clients);
+  const isKnown = (forwarder: string): boolean => traffics.some(({ name }) => FORWARDED + name === forwarder);
+  const clients = [...own, ...behind]
+    .filter(({ name }) => !isKnown(name))
+    .map(({ name, user, address, rate }) => ({
+      label: `${name || 'unnamed'}${user === undefined ? '' : ` as ${user}`} at ${address || 'this machine'}`,
+      rate,
+    }));
   const keys = parts
     .flatMap((part) => part.keys.map(({ key, rate }) => ({ key: Buffer.from(key, 'latin1'), rate })))
     .flatMap(({ key, rate }) => (seesKey(key) ? { label: key.toString(), rate } : []));

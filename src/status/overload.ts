@@ -86,6 +86,19 @@ export class OverloadDetector {
   }
 }
 
+/**
+ * What the node's own traffic fills just now. Undefined: its queues are not sampled, which
+ * begins only some seconds after a load.
+ */
+export function saturationOf(workers: readonly Pressure[]): 'processor' | 'link' | 'nothing' | undefined {
+  if (workers.some(({ busyShare }) => busyShare >= BUSY_SHARE_MIN)) return 'processor';
+  if (workers.every(({ queues }) => queues.length === 0)) return undefined;
+  const queuedAt = (at: number): number =>
+    workers.reduce((sum, { queues }) => sum + (queues[at]?.serving ?? 0) + (queues[at]?.replication ?? 0), 0);
+  const samples = Array.from({ length: SAMPLES_PER_ROUND }, (_, at) => queuedAt(at));
+  return samples.some((bytes) => bytes >= QUEUED_BYTES_MIN) ? 'link' : 'nothing';
+}
+
 /** What a node tells every user. So it has no key and no client. */
 export interface Overload {
   readonly full: readonly Resource[];

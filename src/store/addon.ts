@@ -216,6 +216,8 @@ export interface NativeWorker
   adopt(descriptor: number, isDialled: boolean, stream?: NativeTlsStream): number;
   /** IP address of the other end; empty: it has none. */
   address(connection: number): string;
+  /** The name that a Redis client has set; empty: none. */
+  redisName(connection: number): string;
   /** Undefined: the connection speaks no TLS. */
   tls(connection: number): TlsState | undefined;
 

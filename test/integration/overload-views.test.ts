@@ -2,6 +2,7 @@
 // @module-tag slow
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Redis } from 'ioredis';
 import { describe, expect, type TestContext, test } from 'vitest';
 import { commandFor } from '../../rig/command.js';
 import { bothWays, Network, obstacleToShaping } from '../../rig/network/index.js';
@@ -82,6 +83,23 @@ describe('an overload', { timeout: 240_000 }, () => {
         text: expect.stringContaining('replication from a (to b)'),
         cause: expect.stringContaining('job at'),
       });
+  });
+
+  test('names a Redis client that outruns a copy through its forwarder', async ({ skip }) => {
+    await using network = await openNetwork(skip);
+    const [a, b] = [await network.addHost(), await network.addHost()];
+    const nodes = { a: { host: a }, b: { host: b } };
+    await using cluster = await TestCluster.startIn(nodes, 'ab', '--insecure', '--redis=0.0.0.0:6379');
+    await cluster.isInSync();
+    const job = new Redis(6379, b.ip, { connectionName: 'nightly-job' });
+    using _closed = { [Symbol.dispose]: () => job.disconnect() };
+    await network.shape([{ from: a, to: b }], { megabitsPerSecond: 5, queueMs: 100 });
+    const page = randomBytes(10_000);
+    let pages = 0;
+    await using _ = load(100, () => job.set(`page:${pages++ % 200}`, page));
+    await expect
+      .poll(() => overloadOf(cluster), PATIENTLY)
+      .toMatchObject({ nodes: ['a'], cause: expect.stringContaining('nightly-job at') });
   });
 });
 

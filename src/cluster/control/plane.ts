@@ -93,6 +93,7 @@ export class ControlPlane {
     () => this.env.slowedWrites?.() ?? 0,
   );
   #epochSinceMs: number;
+  #shownIrreplaceable: string | undefined;
   /** The last replication factor that an epoch named. A coordinator of an older release leaves it out. */
   #rf: number;
   /** A view that a peer sent before the registry's watch reported it. */
@@ -390,6 +391,9 @@ export class ControlPlane {
 
   #judgeHealth(): void {
     if (this.#demotions.tick(this.state, this.env.monoMs())) this.#isSettled = false;
+    const { irreplaceable } = this.#demotions;
+    if (String(irreplaceable) !== this.#shownIrreplaceable) this.env.setIrreplaceable?.(irreplaceable);
+    this.#shownIrreplaceable = String(irreplaceable);
   }
 
   /** Passes the view to the workers if it has changed: an epoch, a member's address, or how fast data may move. */

@@ -2,10 +2,12 @@
 import type { Vitals } from '../records.js';
 import { lowerMedian } from './judgement.js';
 
-/** Work explains a node's delay from this multiple of the others' work, if it also reaches one of the two amounts. */
+/** Work explains a node's delay from this multiple of the others' work, if it saturates the node or is this much. */
 const HOT_FACTOR = 3;
 const HOT_CORES = 0.3;
 const HOT_BYTES_PER_SECOND = 5_000_000;
+/** A full processor that gets about as much time as the others' is not starved. */
+const BUSY_FACTOR = 0.9;
 /** The part of their time for which the others' workers may be busy after a demotion. */
 const BUSY_SHARE_MAX = 0.9;
 
@@ -15,13 +17,15 @@ export interface Load extends Vitals {
 
 /** Whether a node's own load slows it, and would follow its slots. */
 export function isHot(own: Load, others: readonly Load[]): boolean {
-  const exceeds = (rate: 'requestsPerSecond' | 'bytesPerSecond'): boolean => {
+  const exceeds = (rate: 'requestsPerSecond' | 'bytesPerSecond' | 'cores', factor = HOT_FACTOR): boolean => {
     const usual = lowerMedian(others.map((one) => one[rate] / one.weight).sort((a, b) => a - b)) ?? 0;
-    return own[rate] / own.weight > HOT_FACTOR * usual;
+    return own[rate] / own.weight > factor * usual;
   };
+  const isSaturated = own.saturation !== undefined;
   return (
-    (own.cores >= HOT_CORES && exceeds('requestsPerSecond')) ||
-    (own.bytesPerSecond >= HOT_BYTES_PER_SECOND && exceeds('bytesPerSecond'))
+    (own.saturation === 'processor' && exceeds('cores', BUSY_FACTOR)) ||
+    ((isSaturated || own.cores >= HOT_CORES) && exceeds('requestsPerSecond')) ||
+    ((isSaturated || own.bytesPerSecond >= HOT_BYTES_PER_SECOND) && exceeds('bytesPerSecond'))
   );
 }
 

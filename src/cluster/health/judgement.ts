@@ -69,10 +69,14 @@ export function judge(
     )
       ? BESIDE_CONGESTED_MS
       : SLOW_MS;
-    const usualMs = lowerMedian(links.filter((link) => !link.nodes.includes(name)))?.delayMs;
+    const foreign = links.filter((link) => !link.nodes.includes(name));
+    const usualMs = lowerMedian(foreign)?.delayMs;
+    // In an overload of all links, some queues are always much longer than others.
+    const areOthersFull =
+      2 * foreign.filter(({ nodes: [a, b] }) => isFull(a, b) || isFull(b, a)).length > foreign.length;
     const isSlow = demoted.includes(name)
       ? delayMs >= STILL_SLOW * limitFor(usualMs ?? 0, msMin)
-      : delayMs >= limitFor(usualMs ?? delayMs, msMin);
+      : !areOthersFull && delayMs >= limitFor(usualMs ?? delayMs, msMin);
     nodes.set(name, { isSlow, delayMs, usualMs: usualMs ?? 0 });
   }
   const others = links.filter((link) => !link.nodes.some((name) => nodes.get(name)?.isSlow));

@@ -12,6 +12,8 @@ export const LISTED_MS = 4;
 const NOTABLE_FACTOR = 1.3;
 /** Workers report their processor time about once a second. */
 const RATE_MS = 3_000;
+/** Such a load will be measured in a moment. Until then it may be the cause of a delay. */
+const MEASURED_BYTES_PER_SECOND = 32_768;
 const MEMORY_SHARE_MAX = 0.85;
 const PROTECTED_SHARE_MAX = 0.8;
 /** A node that has evicted this part of its items is a full cache, for which evictions are no news. */
@@ -21,6 +23,8 @@ const EVICTED_SHARE = 0.1;
 export interface NodeFigures extends NativeStats {
   readonly cpuSeconds: number;
   readonly workers: number;
+  /** What its own traffic fills. Undefined: that is not measured yet. */
+  readonly saturation?: Vitals['saturation'] | 'nothing' | undefined;
 }
 
 type Load = Omit<Vitals, 'delays'>;
@@ -62,9 +66,12 @@ export class VitalsMeter {
     const [first = newest] = this.#readings;
     const rateOf = (name: 'requests' | 'bytesIn' | 'bytesOut' | 'cpuSeconds'): number =>
       ((figures[name] - first.figures[name]) * 1_000) / Math.max(1_000, nowMs - first.atMs);
+    const bytesPerSecond = Math.round(rateOf('bytesIn') + rateOf('bytesOut'));
+    const saturation = figures.saturation ?? (bytesPerSecond >= MEASURED_BYTES_PER_SECOND ? 'link' : 'nothing');
     return {
       requestsPerSecond: Math.round(rateOf('requests')),
-      bytesPerSecond: Math.round(rateOf('bytesIn') + rateOf('bytesOut')),
+      bytesPerSecond,
+      ...(saturation !== 'nothing' && { saturation }),
       cores: Math.round(rateOf('cpuSeconds') * 100) / 100,
       workers: figures.workers,
       room: roomIn(figures),
@@ -87,11 +94,12 @@ function isNews(now: Vitals, before: Vitals): boolean {
   const delayTo = (name: string) => (vitals: Vitals) => vitals.delays.find(({ peer }) => peer === name)?.ms ?? 0;
   return (
     now.isThrottling !== before.isThrottling ||
+    now.saturation !== before.saturation ||
     now.room !== before.room ||
     hasSlowLink(now) !== hasSlowLink(before) ||
     [...now.delays, ...before.delays].some(({ peer }) => differs(delayTo(peer), LISTED_MS)) ||
     differs(({ requestsPerSecond }) => requestsPerSecond, 100) ||
-    differs(({ bytesPerSecond }) => bytesPerSecond, 500_000) ||
+    differs(({ bytesPerSecond }) => bytesPerSecond, now.saturation ? MEASURED_BYTES_PER_SECOND : 500_000) ||
     differs(({ cores }) => cores, 0.05)
   );
 }

@@ -60,6 +60,7 @@ export class WorkerCore {
   #served = 0;
   /** Peers that were linked during a rebalance, and have not responded to a heartbeat yet. Catch-up waits for that. */
   readonly #unmet = new Set<number>();
+  #irreplaceable: readonly string[] = [];
 
   constructor(private readonly env: WorkerEnv) {
     const onEpoch = (epoch: number, number: number): void => this.#topologies.heard(epoch, number);
@@ -113,8 +114,7 @@ export class WorkerCore {
     if (isNewEpoch) this.#enter(view);
     this.topology = view;
     if (view.failoverMs !== undefined) this.env.native.setFailoverMs(view.failoverMs);
-    for (const member of view.members)
-      this.env.native.setThrottling(member.number, throttlingFor(member, view, this.env.throttlesWrites));
+    this.#throttle(view);
     this.#maintenance.pace.adopt(view.rebalance);
     this.#topologies.known(view.epoch);
     this.#peers.adopt(view.members);
@@ -124,6 +124,17 @@ export class WorkerCore {
     if (isNewEpoch && this.#isRebalancing) this.#ticks.hurry();
     this.#ticks.noticeActivity();
     return true;
+  }
+
+  /** Takes the members that no demotion can relieve. */
+  setIrreplaceable(names: readonly string[]): void {
+    this.#irreplaceable = names;
+    if (this.topology !== undefined) this.#throttle(this.topology);
+  }
+
+  #throttle(view: TopologyView): void {
+    const facts = { isAlwaysOn: this.env.throttlesWrites, irreplaceable: this.#irreplaceable };
+    for (const member of view.members) this.env.native.setThrottling(member.number, throttlingFor(member, view, facts));
   }
 
   /** A connection that dial() opened is ready. `features`: the bits of `Feature` that both nodes have. */

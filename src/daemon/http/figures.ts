@@ -169,6 +169,5 @@ export async function findingFor(
   read: () => Promise<TrafficResponses>,
 ): Promise<ClusterFinding> {
   if (finding.code !== 'overloaded') return finding;
-  const traffics = (await read()).flatMap(({ name, response }) => (finding.nodes.includes(name) ? response : []));
-  return withCulprits(finding, traffics, sightOf(caller));
+  return withCulprits(finding, await read(), sightOf(caller));
 }

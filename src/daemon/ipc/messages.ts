@@ -43,6 +43,8 @@ export interface WorkerBoot {
   readonly topology: TopologyView;
   readonly lagLimits?: readonly LagLimit[];
   readonly lacking?: LackingMembers;
+  /** The members that no demotion can relieve. */
+  readonly irreplaceable?: readonly string[];
   /** The cluster's secret, for the handshake between nodes. */
   readonly secret: string;
   /** Accepted from other nodes too, while the secret is being replaced. */
@@ -62,7 +64,9 @@ export interface LackingMembers {
 }
 
 /** What has changed since `boot`. */
-export type WorkerNews = Partial<Pick<WorkerBoot, 'config' | 'health' | 'topology' | 'lagLimits' | 'lacking' | 'pems'>>;
+export type WorkerNews = Partial<
+  Pick<WorkerBoot, 'config' | 'health' | 'topology' | 'lagLimits' | 'lacking' | 'irreplaceable' | 'pems'>
+>;
 
 /** From one worker to the others of its node, during a rebalance. */
 export type SiblingMessage =

@@ -12,7 +12,7 @@ import type { Logger } from '../log/log.js';
 import { type Prober, probeMember } from './probe.js';
 
 export interface ControlEnvParts
-  extends Required<Pick<ControlEnv, 'adopt' | 'misplaced' | 'figures' | 'slowedWrites'>> {
+  extends Required<Pick<ControlEnv, 'adopt' | 'misplaced' | 'figures' | 'slowedWrites' | 'setIrreplaceable'>> {
   readonly registry: Registry;
   readonly arena: NativeArena;
   readonly log: Logger;
@@ -67,6 +67,7 @@ export function daemonControlEnv(parts: ControlEnvParts): ControlEnv {
     setLeaseOverdue: (atMs) => arena.setLeaseOverdue(Math.floor(atMs)),
     figures: parts.figures,
     slowedWrites: parts.slowedWrites,
+    setIrreplaceable: parts.setIrreplaceable,
     adopt,
     misplaced,
     log: (event, details) => logClusterEvent(log, event, details),

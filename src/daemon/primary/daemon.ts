@@ -35,6 +35,7 @@ import { withoutBypass } from '../../ring/index.js';
 import { RESPONSE_MS_MAX } from '../../status/ask-members.js';
 import { FailingCalls } from '../../status/failing-calls.js';
 import type { NodeFacts } from '../../status/health.js';
+import { saturationOf } from '../../status/overload.js';
 import { ifLinked } from '../../status/region-warnings.js';
 import type { RegionsStatus } from '../../status/regions.js';
 import type { PeerFigures } from '../../status/reports.js';
@@ -158,9 +159,15 @@ export class Daemon implements NodeState {
       prober: this.#prober,
       adopt: (view) => this.#adopt(view),
       misplaced: (why) => this.#onMisplaced(why),
-      // The registry's folder, which has the pid file, may have been deleted together with the lease.
+      setIrreplaceable: (irreplaceable) => this.#supervisor.tell({ irreplaceable }),
       slowedWrites: () => this.#supervisor.report().slowedWrites,
-      figures: () => ({ ...arena.stats(), cpuSeconds: this.#supervisor.report().cpuSeconds, workers: config.workers }),
+      figures: () => ({
+        ...arena.stats(),
+        cpuSeconds: this.#supervisor.report().cpuSeconds,
+        workers: config.workers,
+        saturation: saturationOf(this.#supervisor.pressures),
+      }),
+      // The registry's folder, which has the pid file, may have been deleted together with the lease.
       leased: () => this.#writePidFile(),
     });
     this.#plane = new ControlPlane(

@@ -25,6 +25,8 @@ export const NO_TRAFFIC: Traffic = { clients: [], keys: [], slots: [] };
 const COUNT_MAX = 20;
 /** The connections that are named by their bytes. Each costs a system call under the engine's lock. */
 const CONNECTIONS_MAX = 32;
+/** As long as the name in a hello may be. */
+const NAME_LENGTH_MAX = 255;
 /** A rate is the mean since so many calls of read(). */
 const SPANS = 5;
 const SHARE_MIN = 0.01;
@@ -51,7 +53,7 @@ export class TrafficMeter {
   #readAtMs = performance.now();
 
   constructor(
-    private readonly native: Pick<NativeWorker, 'takeTraffic' | 'address'>,
+    private readonly native: Pick<NativeWorker, 'takeTraffic' | 'address' | 'redisName'>,
     private readonly guests: ReadonlyMap<number, Visitor>,
   ) {}
 
@@ -116,12 +118,16 @@ export class TrafficMeter {
 
   #identityOf(connection: number): Omit<ClientTraffic, 'requestsPerSecond'> {
     // Only Redis clients send requests without a hello, which has the name.
-    const { name = 'Redis client', user, role } = this.guests.get(connection) ?? {};
+    const { name = this.#redisNameOf(connection), user, role } = this.guests.get(connection) ?? {};
     return {
       name: role === Role.FORWARDER ? FORWARDED + name : name,
       user,
       address: this.native.address(connection),
     };
+  }
+
+  #redisNameOf(connection: number): string {
+    return this.native.redisName(connection).slice(0, NAME_LENGTH_MAX) || 'Redis client';
   }
 }
 

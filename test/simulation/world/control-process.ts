@@ -38,12 +38,16 @@ interface WorkerState {
 /** The world, as its control processes see it. */
 export interface ControlledWorld
   extends Pick<SimWorld, 'mutations' | 'schedule' | 'registry' | 'violation' | 'probe' | 'connects' | 'beginRelaying'> {
-  readonly options: Pick<WorldOptions, 'rf' | 'onPartition' | 'ttlMs' | 'graceMs' | 'region' | 'hasQuotas'>;
+  readonly options: Pick<
+    WorldOptions,
+    'rf' | 'onPartition' | 'ttlMs' | 'graceMs' | 'region' | 'hasQuotas' | 'demotesSlowNodes'
+  >;
 }
 
 /** The node that the process runs on. */
 export interface Host {
   readonly slowedWrites: number;
+  setIrreplaceable?(names: readonly string[]): void;
   readonly world: ControlledWorld;
   readonly name: string;
   readonly member: BaseMember;
@@ -228,6 +232,7 @@ export class ControlProcess {
         number: own.number,
         incarnation: node.arena.incarnation,
         rf: node.world.options.rf,
+        demotesSlowNodes: node.world.options.demotesSlowNodes ?? true,
         isFencing: node.world.options.onPartition === 'fence',
         ttlMs: node.world.options.ttlMs,
         graceMs: node.world.options.graceMs,
@@ -346,6 +351,7 @@ export class ControlProcess {
         node.adoptAll(view);
         this.#relaying?.look();
       },
+      setIrreplaceable: (names) => node.setIrreplaceable?.(names),
       slowedWrites: () => node.slowedWrites,
       misplaced: (why) => node.world.violation(`${node.name} is misplaced: ${why}`),
       log: (event, details) => node.log(`control.${event}`, details),

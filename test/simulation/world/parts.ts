@@ -39,6 +39,8 @@ export interface WorldOptions {
   readonly storedBytesMax?: number;
   /** Clients write more than the memories can hold, so any item may be evicted at any time. */
   readonly isFull: boolean;
+  /** As `--demote-slow-nodes`. Default true. */
+  readonly demotesSlowNodes?: boolean;
   /** An operator sets and removes quotas (quotas.ts). */
   readonly hasQuotas?: boolean;
   readonly clockOffsetMsMax: number;
@@ -119,6 +121,7 @@ export interface Machine {
   readonly wallMs: number;
   /** The limits that the primary process has sent its workers last. Undefined in a world without regions. */
   readonly lagLimits: readonly LagLimit[] | undefined;
+  readonly irreplaceable: readonly string[];
   /** Sets the memory's clock to the machine's time. */
   setClock(): void;
   limitLag(limits: readonly LagLimit[]): void;

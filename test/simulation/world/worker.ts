@@ -162,6 +162,7 @@ export class SimWorker {
     }
     this.#later(0, () => {
       this.core.adopt(view);
+      this.core.setIrreplaceable(node.irreplaceable);
       if (node.lagLimits !== undefined) node.limitLag(node.lagLimits);
       this.#settle();
       if (this.#ticksAsInDaemons) this.core.begin();

@@ -21,9 +21,17 @@ test.each<[Partial<Load>, boolean]>([
   [{ bytesPerSecond: 5_000_000 }, true],
   [{ bytesPerSecond: 4_999_999 }, false],
   [{ bytesPerSecond: 5_000_000, weight: 4 }, false],
+  [{ bytesPerSecond: 1_500_001, saturation: 'link' }, true],
+  [{ bytesPerSecond: 1_500_000, saturation: 'link' }, false],
+  [{ requestsPerSecond: 31, saturation: 'link' }, true],
 ])('a node is hot with much work, and three times the median for its weight: %j is %s', (own, isSo) => {
   const others = [200, 2, 20].map((requestsPerSecond) => load({ requestsPerSecond, bytesPerSecond: 1e6, weight: 2 }));
   expect(isHot(load(own), others)).toBe(isSo);
+});
+
+test('a full processor is busy and not starved if it gets as much time as the others', () => {
+  const isBusy = (cores: number) => isHot(load({ cores, saturation: 'processor' }), [load({ cores: 0.1 })]);
+  expect([isBusy(0.1), isBusy(0.05)]).toEqual([true, false]);
 });
 
 test('the others may be nine tenths busy with the share of the demoted node', () => {

@@ -95,6 +95,12 @@ test.each([
   expect(links.map((link) => link.nodes).join(' ')).toBe(slowLinks);
 });
 
+test('no node is slow for the longest queue while all links are full', () => {
+  const vitals = vitalsOf('abc', { ab: 200, ac: 2_000, bc: 1_500 });
+  const throttling = new Map([...vitals].map(([name, its]) => [name, { ...its, isThrottling: true }]));
+  expect([vitals, throttling].map((all) => judge(all, []).nodes.get('c')?.isSlow)).toEqual([true, false]);
+});
+
 test('vitals are published only while wanted, and say whether a stand-in would begin to evict', () => {
   const of = (held: number, more = {}, isWanted = true) => {
     const shares = { protectedBytes: 0, protectedReserveBytes: 0, protectedBytesMax: 25 };

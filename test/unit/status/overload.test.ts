@@ -78,7 +78,22 @@ it.each([
   ['replication', /^busiest clients: job/],
   ['processor', /chatty at 10.0.0.9 \(1,800 requests\/s\); hottest keys: small/],
 ] as const)('those who fill the %s are named, but only to users who may see them', (resource, cause) => {
-  const finding = { resources: [resource] };
-  expect(withCulprits(finding, [TRAFFIC, TRAFFIC])).toMatchObject({ cause: expect.stringMatching(cause) });
-  expect(withCulprits(finding, [TRAFFIC], { seesClients: false, seesKey: () => false })).toEqual(finding);
+  const finding = { nodes: ['a', 'b'], resources: [resource] };
+  const traffics = [...'abc'].map((name) => ({ name, response: TRAFFIC }));
+  expect(withCulprits(finding, traffics)).toMatchObject({ cause: expect.stringMatching(cause) });
+  expect(withCulprits(finding, traffics, { seesClients: false, seesKey: () => false })).toEqual(finding);
+});
+
+it('the client behind a forwarder is named, although the forwarder is not overloaded', () => {
+  const writing = (name: string): Traffic => {
+    const writers = [{ name, address: '10.0.0.9', rate: 1e6 }];
+    return { clients: [], keys: [], slots: [], byBytes: { clients: writers, writers, keys: [] } };
+  };
+  const traffics = Object.entries({ a: 'forwarded by b', b: 'job', c: 'bystander' }).map(([name, client]) => ({
+    name,
+    response: writing(client),
+  }));
+  expect(withCulprits({ nodes: ['a'], resources: ['replication'] }, traffics)).toMatchObject({
+    cause: 'busiest clients: job at 10.0.0.9 (977 KiB/s)',
+  });
 });
