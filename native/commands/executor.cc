@@ -58,9 +58,9 @@ bool Executor::runShared(Operation* operation, const Asker& asker, char* out, Op
 bool Executor::runNoted(const Note& note, Operation* operation, const Asker& asker, char* out,
                         OperationResult* result) {
   if (note.ticket == 0) return runHere(operation, asker, out, result);
-  const Asker standIn = isAtOne(*operation) ? Asker{nullptr, 0, asker.connection} : notes_.after(note, asker);
+  const Asker standIn = isAtOne(*operation) ? asker : notes_.after(note, asker);
   if (!runHere(operation, standIn, out, result)) return false;
-  if (standIn.askers != nullptr) notes_.forget(standIn);
+  if (!isAtOne(*operation)) notes_.forget(standIn);
   if (!wasRead(*result)) return true;
   notes_.hold(note, asker, *operation, *result, {out, result->valueBytes});
   return false;
@@ -97,25 +97,9 @@ bool Executor::runWithVotes(const Operation& operation, const Asker& asker, char
   if (isRead) leader_.read(std::move(pending));
   else if (isCheck) leader_.check(std::move(pending));
   else leader_.write(std::move(pending), worker_.written());
+  leader_.throttle().noteVote(asker, operation.slot, nowNs_ / 1'000'000);
   if (!isRead && !isCheck) charge(asker, operation.slot, worker_.written());
   return false;
-}
-
-// See Throttle::charge().
-int Executor::charge(const Asker& asker, uint16_t slot, const Written& written) {
-  Throttle& throttle = leader_.throttle();
-  return throttle.isActive() ? throttle.charge(asker, slot, written, nowNs_ / 1'000'000) : -1;
-}
-
-// For a write at `one` that was just sent. True: it outruns a copy, and the asker gets the result later.
-bool Executor::holds(const Operation& operation, const Asker& asker, const Written& written,
-                     const OperationResult& result, const char* value) {
-  const int link = charge(asker, operation.slot, written);
-  if (link < 0 || result.status != Status::OK) return false;
-  Pending pending = pendingOf(operation, asker);
-  pending.result = result;
-  if (result.valueBytes > 0) pending.value.assign(value, result.valueBytes);
-  return leader_.throttle().hold(link, std::move(pending), nowNs_ / 1'000'000);
 }
 
 // False: *result has the refusal.
@@ -145,7 +129,7 @@ Status Executor::commit(std::vector<Change>* changes, uint8_t level, const Asker
     change.operation.acksNeeded = acksNeeded;
     if (acksNeeded == 0) {
       leader_.send(change.written);
-      if (holds(change.operation, asker, change.written, resultWith(Status::OK), "")) ++*waiting;
+      charge(asker, slot, change.written);
     } else if (needsVotes(change)) {
       Pending pending = pendingOf(change.operation, asker);
       pending.result.version = change.before;

@@ -48,11 +48,12 @@ class Executor final : private Verdicts {
     *result = worker_.execute(*operation, out);
     if (worker_.written().linkCount == 0) return true;
     leader_.send(worker_.written());
-    return !leader_.throttle().isActive() || !holds(*operation, asker, worker_.written(), *result, out);
+    charge(asker, operation->slot, worker_.written());
+    return true;
   }
-  int charge(const Asker& asker, uint16_t slot, const Written& written);
-  bool holds(const Operation& operation, const Asker& asker, const Written& written, const OperationResult& result,
-             const char* value);
+  void charge(const Asker& asker, uint16_t slot, const Written& written) {
+    if (leader_.throttle().isActive()) leader_.throttle().charge(asker, slot, written, nowNs_ / 1'000'000);
+  }
   bool runShared(Operation* operation, const Asker& asker, char* out, OperationResult* result);
   protocol::Status noteChanges(const std::vector<Change>& changes, uint8_t level, const Asker& asker,
                                std::vector<Note>* notes);

@@ -101,6 +101,7 @@ Link* Leader::linkTo(uint16_t node) {
 
 // Tells the store whether the link is full. All outstanding requests count, not only writes.
 void Leader::weigh(Link& link) {
+  throttle_.weigh(link, nowMs_);
   copies_.links.setFull(link.handle(), link.isFull(copies_.links.isFull(link.handle())));
 }
 
@@ -137,7 +138,7 @@ bool Leader::hear(int32_t connection, const Reply& reply) {
   }
   const uint64_t queueMs = link->measure(static_cast<uint32_t>(nowMs_) - request->sentAtMs, request->wasAlone, nowMs_);
   link->wanted().heard(reply.id, queueMs, nowMs_);
-  throttle_.heard(*link, reply.id, {tookEffect + 1, static_cast<int64_t>(queuedBefore - link->queuedBytes())});
+  throttle_.heard(*link, reply.id, {tookEffect + 1, static_cast<int64_t>(queuedBefore - link->queuedBytes())}, nowMs_);
   switch (request->kind) {
     case UnderWay::Kind::REPLICATE:
       hearWrite(*link, *request, reply);

@@ -82,6 +82,11 @@ class Leader {
     const Link* link = linkOf(connection);
     return link == nullptr ? 0 : link->shortestMs();
   }
+  // See Throttle::isOverdue().
+  bool isOverdue(int32_t connection) {
+    const Link* link = linkOf(connection);
+    return link != nullptr && throttle_.isOverdue(*link);
+  }
   size_t outstandingBytes(int32_t connection) {
     const Link* link = linkOf(connection);
     return link == nullptr ? 0 : link->outstandingBytes();
@@ -106,11 +111,9 @@ class Leader {
   // Whether the connection has used up its share of the links that a write to the slot needs. As in the table, it may
   // hold as much as is still free. Writes fill a link long before they fill the table.
   bool crowdsLinks(int32_t connection, uint16_t slot, uint32_t acksNeeded) const;
-  size_t waitingOf(int32_t connection) const {
-    return pendings_.shareOf(connection).requests + throttle_.heldOf(connection);
-  }
+  size_t waitingOf(int32_t connection) const { return pendings_.shareOf(connection).requests; }
   // The number of requests that were run and wait for other nodes.
-  size_t waiting() const { return pendings_.size() + throttle_.held(); }
+  size_t waiting() const { return pendings_.size(); }
   // Sends a write to the replicas, and keeps the request until enough of them have it.
   void write(Pending pending, const Written& written);
   // Keeps a write that has changed nothing, until enough replicas have the version in its response, or a newer one.
@@ -175,7 +178,7 @@ class Leader {
   Verdicts& verdicts_;
   Isolation isolation_{store_.view(), clearing_};
   Throttle::Links links_;  // by the link's handle
-  Throttle throttle_{store_.view(), copies_, links_, [this](const Pending& held) { verdicts_.confirmed(held); }};
+  Throttle throttle_{store_.view(), copies_, links_};
   uint64_t nowMs_ = 0;  // of the last look()
   std::vector<LinkReply> replies_;
   PendingTable pendings_;

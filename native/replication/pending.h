@@ -45,6 +45,7 @@ struct Asker {
   uint64_t deadlineMs = 0;
   uint64_t beganNs = 0;
   Timed timed = Timed::GET;
+  uint32_t flow = 0;  // within its connection (throttle.h)
 };
 
 struct Pending {

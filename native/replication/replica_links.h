@@ -37,6 +37,10 @@ class ReplicaLinks {
   // Lists the links that can take a frame for this slot now, and whose acknowledgement counts towards a level. `links`
   // has REPLICAS_MAX - 1 elements.
   uint32_t votersUp(uint16_t slot, uint8_t* links) const;
+  // Whether this node leads the slot, and the peer is in its replica set.
+  bool replicates(uint16_t slot, uint32_t peer) const {
+    return peers_.isLedHere(slot) && peers_.rankOf(slot, peer) >= 0;
+  }
   // Whether the node's acknowledgement counts for this slot now.
   bool hasVote(uint16_t slot, uint32_t peer) const;
   // Whether the node is to have the slot's older items too. A stand-in is not, unless it has been filled.

@@ -7,34 +7,54 @@ namespace henge {
 
 namespace {
 
-constexpr uint64_t HOLD_QUEUE_MS = 100;
-// Limits of the queue. A seal must drain within 750 ms, and a write at `quorum` has a second.
-constexpr uint64_t AWAITED_QUEUE_MS = 300;
-constexpr uint64_t QUEUE_MS = 500;
+// The limit of the queue. A seal must drain within 750 ms, and a write at `quorum` has a second.
+constexpr uint64_t QUEUE_MS = 200;
 // A queue that has stood for a short time only may be a burst, which the link carries in the end.
 constexpr uint64_t BURST_MS = 5'000;
 constexpr uint64_t BURST_QUEUE_MS = 2'500;
+// A burst comes at once. Writes that go on although the oldest one has waited for so long are a flood.
+constexpr uint64_t BURST_LAG_MS = 1'000;
 // Bursts may keep the link late for so many times as long as it is not.
 constexpr uint64_t RECOVERY_FACTOR = 9;
 // Slowed writers empty the queue too. So bursts are allowed again only when none was slowed for this time.
 constexpr uint64_t CALM_MS = 1'000;
-// A response is held for so long, and at most for half of its deadline. An idle worker notices that a tick later.
-constexpr uint64_t HOLD_MS_MAX = 400;
-constexpr uint64_t IDLE_TICK_MS = 100;
-constexpr size_t HELD_VALUE_BYTES_MAX = 1'024;
+// Above its limit a queue shrinks, since writers get only so many sixteenths of what the link delivers. The rest is
+// goodput that they lose. So they get less only near the bound on lag, or if the queue is in somebody's way.
+constexpr int64_t WHOLE = 16;
+constexpr int64_t USUAL_SHARE = 15;
+constexpr int64_t LAGGING_SHARE = 12;
+constexpr int64_t URGENT_SHARE = 8;
 constexpr uint64_t LOOK_MS = 20;
 // So few bytes did not cause the queue: other workers, reads or other processes fill the link.
 constexpr size_t HARMLESS_BYTES = 4 * 1024;
-// A delete needs no turn of its own if its connection's writes on the link are so many times as large on average.
-constexpr size_t DELETE_FACTOR = 16;
 // A copy that stands still slows nobody. Retransmissions on a full link cause shorter silences.
 constexpr uint64_t SILENT_MS = 1'500;
+// A link that is full after a longer silence may be that of a dead node.
+constexpr uint64_t RESPONSIVE_MS = 50;
+// So may one that has acknowledged nothing of a flood. Writers must not miss their deadlines for it.
+constexpr uint64_t FLOOD_SILENT_MS = 500;
 // Time to find a slow node, to demote it and to bypass it.
 constexpr uint64_t DEMOTION_MS = 15'000;
 // Small writes can fill the ring long before a queue stands. Catch-up sends the rest, unless it falls so far behind.
 constexpr uint64_t MISSED_MS_MAX = 1'000;
 
 bool isUpTo(uint32_t id, uint32_t lastId) { return static_cast<int32_t>(id - lastId) <= 0; }
+
+uint64_t flowIdOf(int32_t connection, uint32_t flow) {
+  return uint64_t{static_cast<uint32_t>(connection)} << 32 | flow;
+}
+
+uint64_t lagMsOf(const Link& link, uint64_t nowMs) {
+  return link.queue().empty() ? 0 : static_cast<uint32_t>(nowMs) - link.queue().front().sentAtMs;
+}
+
+// An idle link has nothing to acknowledge.
+uint64_t silenceMsOf(const Link& link, uint64_t nowMs) {
+  return std::min(nowMs - std::min(nowMs, link.meter().heardAtMs()), lagMsOf(link, nowMs));
+}
+
+// It would miss its deadline if it waited for a burst.
+bool isHurried(const Asker& asker, uint64_t nowMs) { return asker.deadlineMs <= nowMs + BURST_QUEUE_MS; }
 
 }  // namespace
 
@@ -49,139 +69,113 @@ uint8_t Throttle::ruleOf(const Link& link) const {
   return found == rules_.end() ? uint8_t{0} : found->second;
 }
 
-int Throttle::charge(const Asker& asker, uint16_t slot, const Written& written, uint64_t nowMs) {
-  const int32_t connection = asker.connection;
-  int holder = -1;
-  bool isPaused = false;
-  for (uint8_t i = 0; i < written.linkCount; i++) {
-    Overrun* overrun = overrunOf(written.links[i]);
-    if (overrun == nullptr || overrun->rule == 0) continue;
-    if ((overrun->rule & Throttling::AWAITED) == 0 && isSpared(written, slot, nowMs)) continue;
-    Link& link = *overrun->link;
-    const UnderWay& frame = link.queue().back();
-    Writer& writer = overrun->writers[connection];
-    overrun->charges.push_back({frame.id, frame.bytes, connection});
-    overrun->chargedBytes += frame.bytes;
-    writer.isHurried = asker.deadlineMs <= nowMs + BURST_QUEUE_MS;
-    if (overrun->roomBytes >= 0 || !mayBurst(*overrun, writer)) overrun->roomBytes -= frame.bytes;
-    overrun->credit.requests -= 2;
-    overrun->credit.bytes -= int64_t{2} * frame.bytes;
-    writer.bytes += frame.bytes;
-    writer.writes++;
-    // At least half of the mean, so the others have less than half of the link.
-    writer.isHeavy = 2 * writer.bytes * overrun->writers.size() >= overrun->chargedBytes &&
-                     overrun->chargedBytes > HARMLESS_BYTES;
-    if (!writer.isHeavy) continue;
-    if (!mayBurst(*overrun, writer) && link.queuedBytes() - frame.bytes > link.meter().bytesFor(HOLD_QUEUE_MS)) {
-      holder = link.handle();
-      overrun->slowedAtMs = nowMs;
-    }
-    if (!isFullFor(*overrun, writer)) continue;
-    isPaused = true;
-    link.meter().keepStanding(nowMs);
+int Throttle::fullLinkFor(const Asker& asker, uint16_t slot, uint64_t nowMs) const {
+  const uint64_t flow = flowIdOf(asker.connection, asker.flow);
+  for (const Overrun& overrun : overruns_) {
+    if (isFullFor(overrun, flow, isHurried(asker, nowMs)) && slows(overrun, slot, nowMs)) return overrun.link->handle();
   }
-  if (isPaused || holder >= 0) slowedWrites_++;
-  return holder;
+  return NO_LINK;
 }
 
-// Whether the copies that keep up are a quorum.
-bool Throttle::isSpared(const Written& written, uint16_t slot, uint64_t nowMs) const {
-  uint32_t quick = 0;
-  for (uint8_t i = 0; i < written.linkCount; i++) {
-    if ((written.voters >> i & 1) != 0 && !links_[written.links[i]]->meter().isStanding(nowMs)) quick++;
+int Throttle::fullLinkFor(int32_t connection) const {
+  for (const Overrun& overrun : overruns_) {
+    if (isFullFor(overrun, flowIdOf(connection, 0), false)) return overrun.link->handle();
   }
-  return quick >= copies_.links.acksFor(WriteLevel::QUORUM, slot);
+  return NO_LINK;
 }
 
-bool Throttle::hold(int link, Pending pending, uint64_t nowMs) {
-  const uint64_t halfMs = (pending.asker.deadlineMs - std::min(pending.asker.deadlineMs, nowMs)) / 2;
-  if (pending.asker.askers == nullptr || halfMs <= IDLE_TICK_MS || pending.value.size() > HELD_VALUE_BYTES_MAX)
-    return false;
+void Throttle::noteSlowed(int link, uint64_t nowMs) {
   Overrun& overrun = *overrunOf(link);
-  const uint64_t untilMs = nowMs + std::min(HOLD_MS_MAX, halfMs - IDLE_TICK_MS);
-  overrun.held.push_back({overrun.charges.back().id, untilMs, std::move(pending)});
-  return true;
+  overrun.link->meter().keepStanding(nowMs);
+  overrun.slowedAtMs = nowMs;
+  slowedWrites_++;
 }
 
-bool Throttle::mayBurst(const Overrun& overrun, const Writer& writer) {
+// Whether the slot's writes cross the link, and the copies that keep up will not do.
+bool Throttle::slows(const Overrun& overrun, uint16_t slot, uint64_t nowMs) const {
+  const auto peer = static_cast<uint32_t>(overrun.link->handle());
+  if (overrun.rule == 0 || !copies_.links.replicates(slot, peer)) return false;
+  if ((overrun.rule & Throttling::AWAITED) != 0) return true;
+  std::array<uint8_t, REPLICAS_MAX> voters = {};
+  const auto isQuick = [&](uint8_t link) { return !links_[link]->meter().isStanding(nowMs); };
+  const uint32_t count = copies_.links.votersUp(slot, voters.data());
+  const auto quick = std::count_if(voters.begin(), voters.begin() + count, isQuick);
+  return quick < copies_.links.acksFor(WriteLevel::QUORUM, slot);
+}
+
+bool Throttle::isFullFor(const Overrun& overrun, uint64_t flow, bool isHurried) const {
+  if (overrun.rule == 0 || overrun.chargedBytes <= HARMLESS_BYTES) return false;
+  const auto found = overrun.flowBytes.find(flow);
+  // Light flows have less than half of the link together.
+  if (found == overrun.flowBytes.end() || 2 * found->second * overrun.flowBytes.size() < overrun.chargedBytes)
+    return false;
   const Link& link = *overrun.link;
-  return writer.isHurried && !overrun.isLasting && link.queuedBytes() < link.meter().bytesFor(BURST_QUEUE_MS);
-}
-
-// Heavy writers leave a quarter of the link's limits to the others, so that no write is missed.
-bool Throttle::isNearLimits(const Link& link) const {
-  return size_t{3} * copies_.links.room(link.handle()) < link.queue().size() ||
-         link.outstandingBytes() > Link::OUTSTANDING_BYTES_MAX / 4 * 3;
-}
-
-// A link may fill while it slows nobody. It then gets its last quarter back at half of its rate, as in makeRoom().
-bool Throttle::isFullFor(const Overrun& overrun, const Writer& writer) const {
-  const Link& link = *overrun.link;
-  if (overrun.roomBytes < 0 && !mayBurst(overrun, writer)) return true;
-  if (!isNearLimits(link)) return false;
-  return overrun.credit.requests <= 0 || overrun.credit.bytes <= 0 ||
+  if (!isNearLimits(link)) return overrun.credit.bytes <= 0 && link.queuedBytes() >= limitOf(overrun, isHurried);
+  return overrun.credit.bytes <= 0 || overrun.credit.requests <= 0 ||
          !copies_.links.canSend(static_cast<uint32_t>(link.handle()));
 }
 
-bool Throttle::pauses(int32_t connection, size_t deleteBytes) const {
-  return std::any_of(overruns_.begin(), overruns_.end(), [&](const Overrun& overrun) {
-    if (overrun.rule == 0) return false;
-    const auto found = overrun.writers.find(connection);
-    if (found == overrun.writers.end()) return false;
-    const Writer& writer = found->second;
-    const bool isSmall = deleteBytes > 0 && DELETE_FACTOR * deleteBytes * writer.writes <= writer.bytes;
-    if (isSmall && !isNearLimits(*overrun.link)) return false;
-    return writer.isHeavy && isFullFor(overrun, writer);
-  });
+size_t Throttle::limitOf(const Overrun& overrun, bool isHurried) {
+  return overrun.link->meter().bytesFor(isHurried && overrun.mayBurst ? BURST_QUEUE_MS : QUEUE_MS);
 }
 
-void Throttle::heard(Link& link, uint32_t id, Traffic acknowledged) {
+// Heavy flows leave a quarter of the link's ring and memory to the others, so that no write is missed.
+bool Throttle::isNearLimits(const Link& link) const {
+  return size_t{3} * copies_.links.room(link.handle()) < link.queue().size() ||
+         link.outstandingBytes() > NEARLY_FULL_BYTES;
+}
+
+void Throttle::charge(const Asker& asker, uint16_t slot, const Written& written, uint64_t nowMs) {
+  const uint64_t flow = flowIdOf(asker.connection, asker.flow);
+  for (uint8_t i = 0; i < written.linkCount; i++) {
+    Overrun* overrun = overrunOf(written.links[i]);
+    if (overrun == nullptr || !slows(*overrun, slot, nowMs)) continue;
+    const Link& link = *overrun->link;
+    const UnderWay& frame = link.queue().back();
+    overrun->charges.push_back({frame.id, frame.bytes, flow});
+    overrun->chargedBytes += frame.bytes;
+    overrun->flowBytes[flow] += frame.bytes;
+    const bool wasBelowLimit = link.queuedBytes() - frame.bytes < limitOf(*overrun, isHurried(asker, nowMs));
+    if (overrun->credit.bytes <= 0 && wasBelowLimit && !isNearLimits(link)) continue;
+    overrun->credit.requests -= WHOLE;
+    overrun->credit.bytes -= WHOLE * frame.bytes;
+  }
+}
+
+void Throttle::noteVote(const Asker& asker, uint16_t slot, uint64_t nowMs) {
+  for (Overrun& overrun : overruns_) {
+    const bool isAtRisk = nowMs + 2 * lagMsOf(*overrun.link, nowMs) > asker.deadlineMs;
+    if (isAtRisk && slows(overrun, slot, nowMs)) overrun.lateVoteAtMs = nowMs;
+  }
+}
+
+void Throttle::heard(const Link& link, uint32_t id, Traffic acknowledged, uint64_t nowMs) {
   Overrun* overrun = overrunOf(link.handle());
   if (overrun == nullptr) return;
+  overrun->isUnheard = false;
   for (; !overrun->charges.empty() && isUpTo(overrun->charges.front().id, id); overrun->charges.pop_front()) {
     const Charge& charge = overrun->charges.front();
     overrun->chargedBytes -= charge.bytes;
-    Writer& writer = overrun->writers[charge.connection];
-    writer.bytes -= charge.bytes;
-    if (--writer.writes == 0) overrun->writers.erase(charge.connection);
+    if ((overrun->flowBytes[charge.flow] -= charge.bytes) == 0) overrun->flowBytes.erase(charge.flow);
   }
-  for (; !overrun->held.empty() && isUpTo(overrun->held.front().id, id); overrun->held.pop_front())
-    respond_(overrun->held.front().pending);
-  makeRoom(*overrun, static_cast<size_t>(acknowledged.bytes));
   Traffic& credit = overrun->credit;
-  credit.requests = std::min<int64_t>(credit.requests, 0) + acknowledged.requests;
-  credit.bytes = std::min<int64_t>(credit.bytes, 0) + acknowledged.bytes;
-  if (!isNearLimits(link)) credit = {};
-}
-
-// A queue above its limit shrinks at half of the link's rate, so that writers never stand still for long.
-void Throttle::makeRoom(Overrun& overrun, size_t acknowledgedBytes) {
-  const QueueMeter& meter = overrun.link->meter();
-  const uint64_t queueMs = (overrun.rule & Throttling::AWAITED) != 0 ? AWAITED_QUEUE_MS : QUEUE_MS;
-  const auto free = static_cast<int64_t>(meter.bytesFor(queueMs) - overrun.link->queuedBytes());
-  const int64_t earned = std::min<int64_t>(overrun.roomBytes, 0) + static_cast<int64_t>(acknowledgedBytes / 2);
-  overrun.roomBytes = std::max(free, earned);
+  if (!isNearLimits(link)) credit.requests = 0;
+  if (!isNearLimits(link) && link.queuedBytes() <= limitOf(*overrun, false)) {
+    credit.bytes = 0;
+    return;
+  }
+  const bool isInTheWay = isNearLimits(link) || (overrun->rule & Throttling::AWAITED) != 0 ||
+                          (overrun->isLasting && nowMs < overrun->lateVoteAtMs + CALM_MS);
+  const int64_t share = isInTheWay ? URGENT_SHARE : lagMsOf(link, nowMs) > BURST_QUEUE_MS ? LAGGING_SHARE : USUAL_SHARE;
+  credit.requests = std::min<int64_t>(credit.requests, 0) + share * acknowledged.requests;
+  // Writes come unevenly, so some unused credit is kept.
+  const auto keptMax = isInTheWay ? 0 : WHOLE * static_cast<int64_t>(limitOf(*overrun, false));
+  credit.bytes = std::min(credit.bytes, keptMax) + share * acknowledged.bytes;
 }
 
 void Throttle::forget(const Link& link) {
-  Overrun* overrun = overrunOf(link.handle());
-  if (overrun == nullptr) return;
-  for (const Held& held : overrun->held) respond_(held.pending);
-  overruns_.erase(overruns_.begin() + (overrun - overruns_.data()));
-}
-
-size_t Throttle::held() const {
-  size_t count = 0;
-  for (const Overrun& overrun : overruns_) count += overrun.held.size();
-  return count;
-}
-
-size_t Throttle::heldOf(int32_t connection) const {
-  size_t count = 0;
-  for (const Overrun& overrun : overruns_) {
-    for (const Held& held : overrun.held) count += held.pending.asker.connection == connection ? 1 : 0;
-  }
-  return count;
+  const Overrun* overrun = overrunOf(link.handle());
+  if (overrun != nullptr) overruns_.erase(overruns_.begin() + (overrun - overruns_.data()));
 }
 
 // Whether most other links are clear, so that the fault is not this node's.
@@ -198,6 +192,18 @@ bool Throttle::missesTooMuch(const Link& link) const {
          copies_.peers.owedSinceMs(link.node()) + MISSED_MS_MAX < nowMs(view_);
 }
 
+bool Throttle::isOverdue(const Link& link) const {
+  return (ruleOf(link) & Throttling::NEEDED) != 0 &&
+         copies_.peers.owedSinceMs(link.node()) + BURST_QUEUE_MS < nowMs(view_);
+}
+
+void Throttle::lookForFlood(Link& link, uint64_t nowMs) {
+  if (link.meter().isStanding(nowMs) || !isNearLimits(link) || silenceMsOf(link, nowMs) > RESPONSIVE_MS) return;
+  link.meter().keepStanding(nowMs);
+  lookAtLinks(nowMs);
+  if (Overrun* overrun = overrunOf(link.handle())) overrun->isUnheard = true;
+}
+
 void Throttle::judge(Overrun& overrun, uint64_t nowMs) {
   const Link& link = *overrun.link;
   const uint64_t passedMs = nowMs - std::exchange(overrun.judgedAtMs, nowMs);
@@ -205,15 +211,11 @@ void Throttle::judge(Overrun& overrun, uint64_t nowMs) {
                        ? std::min(overrun.lateMs + passedMs, BURST_MS)
                        : overrun.lateMs - std::min(overrun.lateMs, RECOVERY_FACTOR * passedMs);
   overrun.isLasting = overrun.lateMs == BURST_MS || (overrun.isLasting && nowMs < overrun.slowedAtMs + CALM_MS);
+  overrun.mayBurst = !overrun.isLasting && lagMsOf(link, nowMs) < BURST_LAG_MS;
   const uint8_t rule = ruleOf(link);
   const bool mayBeDemoted = (rule & Throttling::REPLACEABLE) != 0 && nowMs < overrun.demotedByMs;
-  const bool isSilent = nowMs > link.meter().heardAtMs() + SILENT_MS;
+  const bool isSilent = silenceMsOf(link, nowMs) > (overrun.isUnheard ? FLOOD_SILENT_MS : SILENT_MS);
   overrun.rule = isSilent || (mayBeDemoted && isAloneSlow(link, nowMs)) ? uint8_t{0} : rule;
-  const auto isOver = [&](const Held& held) { return overrun.rule == 0 || nowMs >= held.untilMs; };
-  for (const Held& held : overrun.held) {
-    if (isOver(held)) respond_(held.pending);
-  }
-  overrun.held.erase(std::remove_if(overrun.held.begin(), overrun.held.end(), isOver), overrun.held.end());
 }
 
 void Throttle::lookAtLinks(uint64_t nowMs) {
@@ -231,7 +233,6 @@ void Throttle::lookAtLinks(uint64_t nowMs) {
       overrun->link = link.get();
       overrun->demotedByMs = nowMs + DEMOTION_MS;
       overrun->judgedAtMs = nowMs;
-      makeRoom(*overrun, 0);
     }
     judge(*overrun, nowMs);
   }

@@ -67,9 +67,11 @@ constexpr uint32_t IMPORT_WRITES = 2048;
 constexpr uint32_t CONDITIONAL_TOUCH = 4096;
 constexpr uint32_t LOCKS = 8192;
 constexpr uint32_t ORDER = 16384;
+constexpr uint32_t ORIGINS = 65536;
 }  // namespace Feature
 
 namespace Hint {
+constexpr uint8_t SERVER_BUSY = 0x04;
 constexpr uint8_t DEGRADED = 0x08;
 constexpr uint8_t LACKING = 0x10;
 constexpr uint8_t FAREWELL = 0x20;

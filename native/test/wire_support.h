@@ -63,8 +63,8 @@ inline std::string encode(const Frame& frame) {
          frame.value;
 }
 
-inline std::string hello(uint8_t role = 0, uint32_t id = 1) {
-  std::string extras("HNGE\x01\x01\0\0\0\0\0\0", 12);
+inline std::string hello(uint8_t role = 0, uint32_t id = 1, uint32_t features = 0) {
+  std::string extras = std::string("HNGE\x01\x01\0\0", 8) + bytesOf(features);
   extras[6] = static_cast<char>(role);
   return encode({0x20, id, extras, "test"});
 }

@@ -46,6 +46,8 @@ export const Feature = {
   ORDER: 0x4000,
   /** A client that has sent SUBSCRIBE gets the changes of the topology instead of all of it. */
   TOPOLOGY_DELTAS: 0x8000,
+  /** Between nodes: the high 16 bits of a forwarded request's id tell the forwarder's clients apart. */
+  ORIGINS: 0x10000,
 } as const;
 /** First four bytes of a hello's extras: 'HNGE'. A peer that is not Henge is recognised by the first frame. */
 export const PROTOCOL_MAGIC = 0x45474e48;
@@ -277,6 +279,8 @@ export type Status = (typeof Status)[keyof typeof Status];
 
 /** One bit each: docs/internals/protocol.md, section 1. */
 export const Hint = {
+  /** The write has waited at its leader for room on the link to a copy. */
+  SERVER_BUSY: 0x04,
   DEGRADED: 0x08,
   LACKING: 0x10,
   FAREWELL: 0x20,

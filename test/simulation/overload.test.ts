@@ -1,64 +1,23 @@
 /** What a client does when it offers a node more than the link carries, and when it only seems to. */
 import { expect, it, onTestFinished } from 'vitest';
-import type { Henge, HengeError } from '../../src/client/index.js';
+import type { Henge } from '../../src/client/index.js';
 import { replaceEnvironment } from './order/environment.js';
-import { LONG_TIMEOUT, Story } from './story.js';
-import { Bottleneck } from './world/bottleneck.js';
+import {
+  begin,
+  failuresOf,
+  narrow,
+  offer,
+  PAGE,
+  PAGE_MS,
+  PAGES,
+  pageAt,
+  run,
+  servedOf,
+  sleep,
+} from './overload/stories.js';
+import { LONG_TIMEOUT } from './story.js';
 import { keyInSlot } from './world/keys.js';
 import { type SimNode, SLOTS } from './world/node.js';
-
-const PAGE = 'x'.repeat(4_000);
-/** A link carries one page in this time. */
-const PAGE_MS = 10;
-const PAGES = Array.from({ length: 600 }, (_, at) => keyInSlot(`page:${at}`, at % SLOTS));
-const ROOMY = { memoryBytes: 16 * 2 ** 20, geometry: { regionBytes: 65_536 }, storedBytesMax: 8_192 };
-
-const pageAt = (at: number): string => PAGES[at % PAGES.length] as string;
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
-const failuresOf = (outcomes: readonly string[]): string[] => [...new Set(outcomes.filter((one) => one !== 'ok'))];
-const servedOf = (outcomes: readonly string[]): number => outcomes.filter((one) => one === 'ok').length;
-
-async function begin(options: Parameters<typeof Story.begin>[0] = { nodes: 1, rf: 1 }): Promise<Story> {
-  const story = await Story.begin({ ...ROOMY, ...options });
-  await story.call((cache) =>
-    cache.setMany(
-      PAGES.map((key) => [key, PAGE]),
-      { ack: 'all' },
-    ),
-  );
-  await story.wait(2_000);
-  return story;
-}
-
-function narrow({ world }: Story, ways: readonly ('in' | 'out')[] = ['in', 'out']): void {
-  for (const { name } of world.nodes) {
-    for (const way of ways) {
-      const bottleneck = new Bottleneck(world.schedule, PAGE.length / PAGE_MS);
-      Object.assign(world.network.gate(name, way), { bottleneck, partBytes: 4_500 });
-    }
-  }
-}
-
-/** Makes calls at a fixed rate. Resolves to 'ok' or the error's code for each. */
-async function offer(count: number, pauseMs: number, call: (at: number) => Promise<unknown>): Promise<string[]> {
-  const outcomes: Promise<string>[] = [];
-  for (let at = 0; at < count; at++) {
-    outcomes.push(
-      call(at).then(
-        () => 'ok',
-        ({ code }: HengeError) => code,
-      ),
-    );
-    await sleep(pauseMs);
-  }
-  return Promise.all(outcomes);
-}
-
-async function run<T>(story: Story, calls: (cache: Henge) => Promise<T>): Promise<T> {
-  const { result } = await story.call(calls);
-  if (result instanceof Error) throw result;
-  return result;
-}
 
 it.each<[string, (cache: Henge, at: number) => Promise<unknown>]>([
   ['reads', (cache, at) => cache.get(pageAt(at))],

@@ -91,16 +91,16 @@ export const EXCUSES = {
     sentence: 'a call that needs the slow node fails if three of its round trips do not fit into the deadline.',
   },
   shedCall: {
-    passes: 'an unsent call that fails with QUEUE_FULL while a link cannot carry its load',
-    sentence: 'From then on a call that would wait too long fails unsent, with `QUEUE_FULL`.',
+    passes: 'an unsent call that fails with QUEUE_FULL while a link cannot carry its load, up to about the excess',
+    sentence: 'A call that would wait too long fails unsent, with `QUEUE_FULL`.',
   },
   heavyWriter: {
-    passes: 'a failed call of a heavy writer, whose leader slows it to the pace of a capped node',
-    sentence: 'Its calls to that leader can then miss their deadline.',
+    passes: 'a failed write of a heavy writer, whose leader slows it to the pace of a capped node',
+    sentence: 'The writes of a heavy writer can then miss their deadline.',
   },
   pendingDemotion: {
     passes: 'an overload that is not steady in its first 15 s, or while a demotion moves it',
-    sentence: 'A copy that alone is slow gets 15 s to be demoted first.',
+    sentence: 'A copy that alone is slow gets 15 s to be demoted first, if it can be.',
   },
   laggingCopy: {
     passes: 'a failed call after a fault of its leader, while a copy is that slow',

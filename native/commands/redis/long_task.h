@@ -25,6 +25,7 @@ struct Attempt {
 struct Origin {
   int32_t connection = -1;
   uint64_t ticket = 0;
+  uint32_t flow = 0;  // as in Asker
 };
 
 struct LongTask {

@@ -8,7 +8,8 @@ namespace henge {
 
 size_t Connection::bytes() const {
   return backlog.heldBytes() + outbox.heldBytes() + unsent.heldBytes() + prefixBytes + redis::bytesOf(longTasks) +
-         forwarding.queuedBytes + subscribedBytes + order.heldBytes() + (redis != nullptr ? redis->bytes() : 0);
+         forwarding.queuedBytes + subscribedBytes + order.heldBytes() + (redis != nullptr ? redis->bytes() : 0) +
+         (deferred != nullptr ? deferred->bytes() : 0);
 }
 
 void Connection::assertInvariants() const {

@@ -36,6 +36,7 @@
 #include "../../commands/window.h"
 #include "../../protocol/henge/parser.h"
 #include "../../store/replication.h"
+#include "deferred_requests.h"
 #include "growing_buffer.h"
 #include "redis_state.h"
 #include "send_queue.h"
@@ -64,7 +65,7 @@ struct Forwarding {
   size_t requests = 0;  // under way
   size_t bytes = 0;
   Window window;
-  // The ids of its writes that are under way, and the ids that they have on the forwarding connection.
+  // The ids of its writes that are under way, and their sequence numbers on the forwarding connection.
   std::unordered_map<uint32_t, uint32_t> relayedIds;
   // These two are for Redis clients too.
   size_t queuedBytes = 0;             // that wait in the forwarder's lanes
@@ -142,6 +143,8 @@ struct Connection {
   ItemsProgress itemsProgress;  // of the first frame of the backlog
   Version marksHeard;           // of a peer: it had the clear marks up to here when it sent its next frame
   WriteOrder order;
+  bool hasOrigins = false;                     // it is a forwarder's, with protocol::Feature::ORIGINS
+  std::unique_ptr<DeferredRequests> deferred;  // nullptr: there are none
   Forwarding forwarding;
   std::unique_ptr<RedisState> redis;  // nullptr: it speaks Henge's protocol
   size_t prefixBytes = 0;              // that Watchers keeps for it
@@ -193,7 +196,8 @@ struct Connection {
   // Whether requests that it has sent are still to be run or lack a response.
   bool isOwedResponses() const {
     const bool isForwarded = forwarding.isOn && (forwarding.requests > 0 || !outbox.isEmpty());
-    return isDue || isHeld || isPaused() || isForwarded || (redis != nullptr && !redis->isIdle());
+    const bool isWaitingToRun = isDue || isHeld || isPaused() || (deferred != nullptr && takesBytes());
+    return isWaitingToRun || isForwarded || (redis != nullptr && !redis->isIdle());
   }
   bool mayRun() const { return state != State::WAITING && state != State::BROKEN; }
 };

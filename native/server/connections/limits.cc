@@ -22,6 +22,7 @@ bool isOverdue(const Connection& connection, const EngineLimits& limits, uint32_
   if (connection.endsAtTick <= tick) return true;
   if (!connection.unsent.isEmpty()) return tick - connection.sentAtTick > BLOCKED_TICKS_MAX;
   const uint32_t silentTicks = tick - connection.heardAtTick;
+  if (connection.deferred != nullptr) return false;
   if (connection.isPaused() || (connection.redis != nullptr && !connection.redis->isIdle())) return false;
   const RedisState* redis = connection.redis.get();
   const bool hasBegun =

@@ -103,7 +103,8 @@ class Engine final : public Inlet {
   // No request has come since the last tick, and nobody waits for a response.
   bool isAtRest() const {
     const bool hasServed = worker_.counters().requests != requestsAtTick_;
-    return !hasServed && session_.waiting() == 0 && counts_.unsentBytes == 0 && !session_.forwarder().awaitsResponses();
+    const bool isWaiting = session_.waiting() > 0 || session_.hasPauses();
+    return !hasServed && !isWaiting && counts_.unsentBytes == 0 && !session_.forwarder().awaitsResponses();
   }
   // Ends a round. True: there is more to do, so the driver must not wait.
   bool settle();

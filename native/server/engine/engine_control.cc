@@ -17,6 +17,7 @@ using Service = Connection::Service;
 
 void Engine::limit(const EngineLimits& limits) {
   limits_ = limits;
+  session_.limitHeldBytes(limits.heldBytesMax);
   session_.channels().subscribers().limit(limits.heldBytesMax);
 }
 

@@ -29,14 +29,17 @@ bool isFull(size_t wayBytes, size_t requestBytes) {
   return wayBytes >= Forwarder::BYTES_MAX + (requestBytes < Forwarder::COST_MIN ? Forwarder::BYTES_MAX / 2 : 0);
 }
 
+// See protocol::Feature::ORIGINS. The low bits follow the sequence, as WriteOrder needs.
+uint32_t idOf(int32_t client, uint32_t sequence) { return static_cast<uint32_t>(client) << 16 | (sequence & 0xffff); }
+
 // The id by which the target knows the request that a write follows; 0 if that has ended. None: the write must not run.
-std::optional<uint32_t> relayedIdOf(uint32_t follows, const Connection& client, uint32_t lastId) {
+std::optional<uint32_t> relayedIdOf(uint32_t follows, const Connection& client, uint32_t lastSequence) {
   if (client.order.halts(follows)) return std::nullopt;
   const auto found = client.forwarding.relayedIds.find(follows);
   if (found == client.forwarding.relayedIds.end()) return 0;
   // The request has waited for its replicas so long that the target may have forgotten it.
-  if (lastId - found->second >= WriteOrder::IDS_MAX) return std::nullopt;
-  return found->second;
+  if (lastSequence - found->second >= WriteOrder::IDS_MAX) return std::nullopt;
+  return idOf(client.number, found->second);
 }
 
 }  // namespace
@@ -54,11 +57,12 @@ bool Forwarder::up(int32_t connection, uint16_t node, uint32_t features) {
 
 uint32_t Forwarder::begin(Way& way, const Awaited& awaited, uint64_t nowMs) {
   if (way.awaited.empty()) way.quietSinceMs = nowMs;
-  if (++way.lastId == 0) way.lastId = 1;
-  way.awaited.emplace(way.lastId, awaited);
+  uint32_t id = 0;
+  while (id == 0 || way.awaited.count(id) != 0) id = idOf(awaited.client, ++way.lastSequence);
+  way.awaited.emplace(id, awaited).first->second.sequence = way.lastSequence;
   way.bytes += awaited.bytes;
   sent_ += awaited.requests;
-  return way.lastId;
+  return id;
 }
 
 Status Forwarder::relay(Connection& client, const Relayed& request, uint64_t nowMs) {
@@ -114,10 +118,12 @@ bool Forwarder::hasRoom(const Way& way, uint64_t nowMs) {
   return !way.meter.isStanding(nowMs) || way.aheadBytes <= way.meter.bytesFor(AHEAD_QUEUE_MS);
 }
 
-// Requests begin in order. Earlier ones without a response wait for replicas, or are long tasks, and delay nobody.
-void Forwarder::passAhead(Way& way, uint32_t id, uint64_t nowMs) {
+// Requests begin in order. Earlier ones without a response are deferred, wait for replicas or are long tasks.
+// They delay nobody.
+void Forwarder::passAhead(Way& way, uint32_t sequence, uint64_t nowMs) {
   std::optional<Ahead> last;
-  for (; !way.ahead.empty() && static_cast<int32_t>(id - way.ahead.front().id) >= 0; way.ahead.pop_front()) {
+  const auto isPassed = [sequence](const Ahead& one) { return static_cast<int32_t>(sequence - one.sequence) >= 0; };
+  for (; !way.ahead.empty() && isPassed(way.ahead.front()); way.ahead.pop_front()) {
     last = way.ahead.front();
     way.aheadBytes -= last->cost();
     way.aheadPlainBytes -= last->bytes;
@@ -137,14 +143,15 @@ void Forwarder::submit(Way& way, Connection& client, const Awaited& awaited, std
 
 void Forwarder::send(Way& way, const Awaited& awaited, std::string_view bytes, size_t cost, uint64_t nowMs) {
   Connection* const writer = isWrite(awaited.opcode) ? connections_.find(awaited.client) : nullptr;
-  const std::optional<uint32_t> follows = writer == nullptr ? 0 : relayedIdOf(awaited.follows, *writer, way.lastId);
+  const std::optional<uint32_t> follows =
+      writer == nullptr ? 0 : relayedIdOf(awaited.follows, *writer, way.lastSequence);
   if (!follows) return fail(awaited, Status::OUT_OF_TURN);
   const uint32_t id = begin(way, awaited, nowMs);
   if (writer != nullptr) {
     writer->order.note(static_cast<uint32_t>(awaited.ticket), false);
-    writer->forwarding.relayedIds[static_cast<uint32_t>(awaited.ticket)] = id;
+    writer->forwarding.relayedIds[static_cast<uint32_t>(awaited.ticket)] = way.lastSequence;
   }
-  way.ahead.push_back({id, cost, nowMs, way.ahead.empty()});
+  way.ahead.push_back({way.lastSequence, cost, nowMs, way.ahead.empty()});
   way.aheadBytes += way.ahead.back().cost();
   way.aheadPlainBytes += cost;
   std::string* const outbox = outboxes_.of(way.connection);
@@ -208,7 +215,7 @@ bool Forwarder::hear(int32_t connection, const Reply& reply, std::string_view fr
   way->bytes -= awaited.bytes;
   if (awaited.isBatch && awaited.writes == 0) noteRoundTrip(*way, nowMs - std::min(nowMs, awaited.overdueMs), nowMs);
   const auto status = static_cast<Status>(reply.status);
-  passAhead(*way, reply.id, nowMs);
+  passAhead(*way, awaited.sequence, nowMs);
   way->responseBytes = std::max(frame.size(), way->responseBytes - way->responseBytes / 16);
   Connection* client = connections_.find(awaited.client);
   if (client != nullptr)
@@ -242,8 +249,8 @@ void Forwarder::close(int32_t connection, Status ofWrites) {
   if (way.watches != nullptr) endWatches(*way.watches);
   std::vector<std::pair<uint32_t, Awaited>> open(way.awaited.begin(), way.awaited.end());
   // The oldest first, since clients repeat requests in the order of their refusals.
-  const auto ageOf = [&way](uint32_t id) { return way.lastId - id; };
-  std::sort(open.begin(), open.end(), [&](const auto& a, const auto& b) { return ageOf(a.first) > ageOf(b.first); });
+  const auto ageOf = [&way](const auto& one) { return way.lastSequence - one.second.sequence; };
+  std::sort(open.begin(), open.end(), [&](const auto& a, const auto& b) { return ageOf(a) > ageOf(b); });
   for (const auto& [id, awaited] : open) {
     const Status status = awaited.isWrite ? ofWrites : Status::NOT_READY;
     if (status == Status::IN_DOUBT) inDoubt_ += awaited.writes;

@@ -7,6 +7,7 @@
 //
 // All clients share a connection, and its responses come one after the other. So only a few megabytes of requests and
 // expected responses are ahead on it; further requests wait in their clients' lanes (lanes.h).
+// A request's id names its client, so that a leader with a full link slows only that client's writes.
 //
 // The forwarder repeats nothing. Every request ends once: with its response, with NOT_READY if it certainly did not
 // run, or with IN_DOUBT. It also judges which nodes have failed (forwarder_health.cc).
@@ -58,6 +59,8 @@ class Forwarder {
   static constexpr size_t AHEAD_BYTES_MAX = 8 * 1024 * 1024;
   // The least cost of a request, since any response may be larger than expected. It allows 512 requests ahead.
   static constexpr size_t COST_MIN = 16 * 1024;
+  // A client with less under way goes on although the connection is crowded.
+  static constexpr size_t CROWDING_BYTES = 128 * 1024;
 
   // The side of Redis clients. The client may be gone.
   struct Redis {
@@ -94,6 +97,15 @@ class Forwarder {
   // The connections that are to be closed for their silence.
   std::vector<int32_t> silent(uint64_t nowMs) const;
 
+  // Whether a client with so many bytes under way must wait for a response before it is read again. Writes that their
+  // leader has deferred are not ahead, so only this bounds them.
+  bool isCrowdedBy(size_t clientBytes) const {
+    const auto isCrowded = [this](const Way& way) {
+      return way.bytes > AHEAD_BYTES_MAX && !routes_.hasFailed(way.node);
+    };
+    return clientBytes >= CROWDING_BYTES && std::any_of(ways_.begin(), ways_.end(), isCrowded);
+  }
+
   // OK: the client gets its response later. Otherwise the caller responds with this status.
   protocol::Status relay(Connection& client, const Relayed& request, uint64_t nowMs);
   // False: it was not sent.
@@ -116,7 +128,7 @@ class Forwarder {
 
  private:
   struct Ahead {
-    uint32_t id;
+    uint32_t sequence;
     size_t bytes;
     uint64_t sentAtMs;
     bool wasAlone;
@@ -131,7 +143,7 @@ class Forwarder {
     int32_t connection = -1;
     uint16_t node = 0;
     uint32_t features = 0;
-    uint32_t lastId = 0;
+    uint32_t lastSequence = 0;
     size_t bytes = 0;
     uint64_t quietSinceMs = 0;
     uint32_t probeId = 0;  // of the last NOOP
@@ -149,7 +161,7 @@ class Forwarder {
   };
 
   static bool hasRoom(const Way& way, uint64_t nowMs);
-  static void passAhead(Way& way, uint32_t id, uint64_t nowMs);
+  static void passAhead(Way& way, uint32_t sequence, uint64_t nowMs);
   static bool isWatched(const Way& way) { return way.watches != nullptr && way.watches->watchers().count() > 0; }
   // A linear search will do: there are as many ways as other nodes.
   template <typename Field>

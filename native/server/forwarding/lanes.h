@@ -29,6 +29,7 @@ struct Awaited {
   uint32_t writes = 0;    // among them
   protocol::Opcode opcode = protocol::Opcode::NOOP;  // of a client's request
   uint32_t follows = 0;                              // as the client has named it
+  uint32_t sequence = 0;                             // on the forwarding connection
   bool hidesValue = false;
   bool isFetch = false;  // a GET for a degraded read, which otherwise counts as a batch
 };

@@ -5,7 +5,8 @@
 // (docs/internals/replication.md, rule 9). So a pause is short. After one that did not help, the client's further
 // requests for replicas are refused, until half have ended after all.
 //
-// It also keeps the connections whose writes the throttle has paused (replication/throttle.h).
+// It also resumes the connections that wait for the throttle (replication/throttle.h): those with deferred requests,
+// and Redis clients. Their replies keep their order, so nothing could pass their writes, and they are paused.
 #pragma once
 
 #include <algorithm>
@@ -24,7 +25,7 @@ class BackPressure {
   // next tick.
   static constexpr uint64_t PAUSE_MS_MAX = 50;
 
-  BackPressure(ConnectionTable& connections, const Leader& leader) : connections_(connections), leader_(leader) {}
+  BackPressure(ConnectionTable& connections, Leader& leader) : connections_(connections), leader_(leader) {}
 
   // Called for a request that was found BUSY. True: it is to run again when the connection is resumed.
   bool pause(const Connection& connection, uint64_t nowMs) {
@@ -42,18 +43,34 @@ class BackPressure {
     const auto found = pauses_.find(connection.number);
     return found != pauses_.end() && !found->second.isOver;
   }
-  // Called before a write runs. True: it must wait until the connection is resumed.
-  bool throttles(const Connection& connection, size_t deleteBytes = 0) {
-    if (!leader_.throttle().isActive() || !leader_.throttle().pauses(connection.number, deleteBytes)) return false;
-    if (std::find(throttled_.begin(), throttled_.end(), connection.number) == throttled_.end())
-      throttled_.push_back(connection.number);
+  // Called before a Redis client's command. True: it must wait until the connection is resumed.
+  bool throttles(const Connection& connection, uint64_t nowMs) {
+    if (!leader_.throttle().isActive()) return false;
+    const int link = leader_.throttle().fullLinkFor(connection.number);
+    if (link == Throttle::NO_LINK) return false;
+    leader_.throttle().noteSlowed(link, nowMs);
+    watch(connection);
     return true;
   }
+  // The connection is to be resumed when one of its deferred requests can end.
+  void watch(const Connection& connection) {
+    if (std::find(throttled_.begin(), throttled_.end(), connection.number) == throttled_.end())
+      throttled_.push_back(connection.number);
+  }
+  bool mayEnd(const Connection& connection, const Deferred& request, uint64_t nowMs) const {
+    return !request.isWrite || connection.isRefusing() || request.hasExpired(nowMs) ||
+           leader_.throttle().fullLinkFor(request.asker, request.slot, nowMs) == Throttle::NO_LINK;
+  }
+  // Deferred requests leave half of the connections' memory free, since a connection that exceeds it is closed.
+  bool mayDeferMore(const DeferredRequests& deferred) const {
+    return deferred.bytes() < DeferredRequests::BYTES_MAX && connections_.heldBytes() < heldBytesMax_ / 2;
+  }
+  void limit(size_t heldBytesMax) { heldBytesMax_ = heldBytesMax; }
   bool isIdle() const { return pauses_.empty() && throttled_.empty(); }
 
   // Resumes the connections whose pauses have ended.
   void release(uint64_t nowMs) {
-    if (!throttled_.empty()) releaseThrottled();
+    if (!throttled_.empty()) releaseThrottled(nowMs);
     for (auto next = pauses_.begin(); next != pauses_.end();) {
       auto& [number, pause] = *next;
       const bool hasHelped = leader_.waitingOf(number) <= pause.waitingMax;
@@ -72,19 +89,28 @@ class BackPressure {
     bool isOver;
   };
 
+  bool isThrottled(int32_t number, uint64_t nowMs) {
+    Connection* connection = connections_.find(number);
+    if (connection == nullptr) return false;
+    if (connection->deferred == nullptr) return leader_.throttle().fullLinkFor(number) != Throttle::NO_LINK;
+    const auto canEnd = [&](const Deferred& request) { return mayEnd(*connection, request, nowMs); };
+    return connection->deferred->next(canEnd) == nullptr;
+  }
+
   // The first one may take all room, so it goes last next time.
-  void releaseThrottled() {
-    const auto isPaused = [this](int32_t number) { return leader_.throttle().pauses(number); };
-    if (std::all_of(throttled_.begin(), throttled_.end(), isPaused)) return;
+  void releaseThrottled(uint64_t nowMs) {
+    const auto waits = [&](int32_t number) { return isThrottled(number, nowMs); };
+    if (std::all_of(throttled_.begin(), throttled_.end(), waits)) return;
     std::rotate(throttled_.begin(), throttled_.begin() + 1, throttled_.end());
     for (const int32_t number : std::exchange(throttled_, {})) {
-      if (isPaused(number)) throttled_.push_back(number);
+      if (waits(number)) throttled_.push_back(number);
       else if (Connection* connection = connections_.find(number)) connections_.resume(*connection);
     }
   }
 
   ConnectionTable& connections_;
-  const Leader& leader_;
+  Leader& leader_;
+  size_t heldBytesMax_ = SIZE_MAX;
   std::unordered_map<int32_t, Pause> pauses_;  // by connection; at most one for each pending request
   std::vector<int32_t> throttled_;
 };

@@ -14,7 +14,9 @@ using protocol::Opcode;
 using protocol::Status;
 using State = Connection::State;
 
-constexpr size_t ROLE_AT = 6;  // offset of the role in HELLO's extras
+// Offsets in HELLO's extras.
+constexpr size_t ROLE_AT = 6;
+constexpr size_t FEATURES_AT = 8;
 
 ClearScope scopeOf(const Operation& clear) {
   ClearScope scope{clear.key, 0, (clear.flags & protocol::RequestFlag::LOCAL) != 0};
@@ -31,8 +33,9 @@ bool isUntargetedFollower(const Connection& connection, const Request& request) 
 }  // namespace
 
 size_t HengeRequests::run(std::string_view bytes) {
-  bytes_ = bytes;
   if (slice_.connection->isPaused() && backPressure_.holds(*slice_.connection)) slice_.flags |= OutputFlag::WAIT;
+  if (slice_.connection->deferred != nullptr) runDeferred();
+  bytes_ = bytes;
   size_t used = 0;
   while (slice_.mayGoOn()) {
     Sentence sentence;
@@ -45,6 +48,7 @@ size_t HengeRequests::run(std::string_view bytes) {
       isOther = kind != Request::Kind::OPERATION && kind != Request::Kind::REPLICATE;
     }
     if (count == 0) break;
+    if (slice_.connection->deferred != nullptr) slice_.connection->deferred->arrivals += count;
     // A message for many subscribers takes long. Short quanta would cost each of them a system call for a few messages.
     const bool isMessage = requests_[0].kind == Request::Kind::CHANNEL;
     if (used > 0 && !isMessage && slice_.isSliceOver()) {
@@ -96,6 +100,10 @@ size_t HengeRequests::runOperations(size_t count) {
     }
     const bool isPeers = requests_[i].kind == Request::Kind::REPLICATE;
     if (isPeers && !runPeers(i)) return i;
+    if (!isPeers && mayHaveToWait() && deferOperation(i)) {
+      if (slice_.flags != 0) return i;
+      continue;
+    }
     if (!isPeers) statuses_[i] = runOperation(i);
     if (statuses_[i] == Status::BUSY && (slice_.flags & OutputFlag::WAIT) != 0) return i;
     if (!isReport(operations_[i])) countRequest(operations_[i].opcode);
@@ -105,9 +113,12 @@ size_t HengeRequests::runOperations(size_t count) {
 
 // With the time that the frame has waited to run.
 uint64_t HengeRequests::tookNs(size_t index) const {
-  const Connection& connection = *slice_.connection;
-  const uint64_t heldMs = frameEnds_[index] <= connection.heldBytes ? slice_.nowMs - connection.heldSinceMs : 0;
-  return slice_.clock() - slice_.beganNs + heldMs * 1'000'000;
+  return slice_.clock() - slice_.beganNs + waitedMs(index) * 1'000'000;
+}
+
+uint64_t HengeRequests::waitedMs(size_t index) const {
+  if (resumed_ != nullptr) return slice_.nowMs - resumed_->sinceMs;
+  return frameEnds_[index] <= slice_.connection->heldBytes ? slice_.nowMs - slice_.connection->heldSinceMs : 0;
 }
 
 void HengeRequests::logOperations(size_t count) {
@@ -142,12 +153,7 @@ std::optional<Status> HengeRequests::runOperation(size_t index) {
     respond(request, *refusal);
     return refusal;
   }
-  if (executor_.leader().throttle().isActive() && isWrite(operation.opcode) &&
-      isThrottled(operation.opcode == Opcode::DELETE ? request.frameBytes : 0))
-    return Status::BUSY;
-  const uint64_t waitMs = Leader::waitMsFor(request.deadlineMs);
-  const Timed timed = traitsOf(operation.opcode).timed;
-  const Asker asker{&outboxes_, 0, slice_.connection->number, request.id, slice_.nowMs + waitMs, slice_.beganNs, timed};
+  const Asker asker = askerOf(index);
   const uint64_t busyBefore = worker_.counters().busy;
   OperationResult met;
   char* const value = valuePlace(slice_.out, operation);
@@ -170,24 +176,29 @@ std::optional<Status> HengeRequests::runOperation(size_t index) {
       worker_.counters().busy++;
       met.status = backPressure_.refusalFor(*slice_.connection);
     }
+    if (resumed_ != nullptr && resumed_->isForLink) met.hints |= protocol::Hint::SERVER_BUSY;
     slice_.out += encodeResponse(slice_.out, request.id, operation, met);
     return met.status;
   }
-  slice_.ran[static_cast<size_t>(timed)]--;
+  slice_.ran[static_cast<size_t>(asker.timed)]--;
   return std::nullopt;
 }
 
-// True: the time slice ends before this request.
-bool HengeRequests::isThrottled(size_t deleteBytes) {
-  if (slice_.connection->isRefusing() || !backPressure_.throttles(*slice_.connection, deleteBytes)) return false;
-  slice_.flags |= OutputFlag::WAIT;
-  return true;
+Asker HengeRequests::askerOf(size_t index) const {
+  const Request& request = requests_[index];
+  const Opcode opcode = operations_[index].opcode;
+  const uint64_t beganMs = resumed_ == nullptr || request.deadlineMs == 0 ? slice_.nowMs : resumed_->sinceMs;
+  const uint64_t deadlineMs = beganMs + Leader::waitMsFor(request.deadlineMs);
+  const uint32_t flow = flowOf(originOf(request), opcode == Opcode::DELETE, request.frameBytes);
+  const Timed timed = traitsOf(opcode).timed;
+  return {&outboxes_, 0, slice_.connection->number, request.id, deadlineMs, slice_.beganNs, timed, flow};
 }
 
 std::optional<Status> HengeRequests::refusalOf(size_t index) const {
   const Connection& connection = *slice_.connection;
   if (isUntargetedFollower(connection, requests_[index])) return Status::UNSUPPORTED;
-  if (connection.order.halts(requests_[index].follows)) return Status::OUT_OF_TURN;
+  const bool isHalted = resumed_ == nullptr ? connection.order.halts(requests_[index].follows) : resumed_->isHalted;
+  if (isHalted) return Status::OUT_OF_TURN;
   if (hasExpired(index)) return Status::EXPIRED;
   if (connection.isRefusing()) return Status::NOT_READY;
   return std::nullopt;
@@ -195,13 +206,17 @@ std::optional<Status> HengeRequests::refusalOf(size_t index) const {
 
 void HengeRequests::noteOrder(size_t index, const WriteResponse& response) {
   const Opcode opcode = operations_[index].opcode;
-  if (isWrite(opcode)) slice_.connection->order.note(requests_[index].id, haltsFollower(opcode, response));
+  if (!isWrite(opcode)) return;
+  const bool halts = haltsFollower(opcode, response);
+  if (resumed_ == nullptr) slice_.connection->order.note(requests_[index].id, halts);
+  else noteResumedOrder(halts);
 }
 
 // False: the client has too much under way, or too much to read.
 bool HengeRequests::mayForward() {
+  const Forwarding& forwarding = slice_.connection->forwarding;
   if (slice_.connection->unsent.bytes() > Window::BYTES_MAX) slice_.flags |= OutputFlag::MORE;
-  else if (!slice_.connection->forwarding.hasRoom()) slice_.flags |= OutputFlag::WAIT;
+  else if (!forwarding.hasRoom() || forwarder_.isCrowdedBy(forwarding.bytes)) slice_.flags |= OutputFlag::WAIT;
   return slice_.flags == 0;
 }
 
@@ -214,11 +229,10 @@ bool HengeRequests::forward(size_t index) {
   uint16_t node = connection.forwarding.target;
   if (node == 0) node = isKeyed ? routes_.leaderOf(operation.slot) : routes_.self();
   if (node == routes_.self() || hasExpired(index) || isUntargetedFollower(connection, request)) return false;
-  const uint64_t waitedMs = frameEnds_[index] <= connection.heldBytes ? slice_.nowMs - connection.heldSinceMs : 0;
   Relayed relayed;
-  relayed.frame = bytes_.substr(frameEnds_[index] - request.frameBytes, request.frameBytes);
+  relayed.frame = frameOf(index);
   relayed.flags = operation.flags;
-  relayed.deadlineMs = request.deadlineMs == 0 ? uint16_t{0} : static_cast<uint16_t>(request.deadlineMs - waitedMs);
+  if (request.deadlineMs != 0) relayed.deadlineMs = static_cast<uint16_t>(request.deadlineMs - waitedMs(index));
   relayed.isWrite = isWrite(operation.opcode);
   const protocol::Traits& traits = traitsOf(operation.opcode);
   relayed.feature = protocol::holds(traits.needsFeatureIf, operation.flags) ? traits.feature : 0;
@@ -241,7 +255,7 @@ bool HengeRequests::forward(size_t index) {
 void HengeRequests::runTasks(const Request& request, std::string_view batch) {
   const int32_t connection = slice_.connection->number;
   const uint8_t level = std::min(static_cast<uint8_t>(request.extras[0]), WriteLevel::ALL);
-  const redis::Origin origin{connection, request.id};
+  const redis::Origin origin{connection, request.id, flowOf(originOf(request), false, request.frameBytes)};
   if (!runner_.run({batch, level, origin, slice_.connection->longTasks, slice_.spare}, &outcomes_)) return;
   if (protocol::RESPONSE_HEADER_BYTES + outcomes_.size() <= slice_.frameBytesMax) {
     slice_.out += encodeRecords(slice_.out, request.id, Status::OK, outcomes_);
@@ -284,7 +298,7 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
     slice_.flags |= OutputFlag::MORE;
     return false;
   }
-  if (request.kind == Request::Kind::TASKS && isThrottled()) return false;
+  if (resumed_ == nullptr && mayHaveToWait() && deferOther(index)) return slice_.flags == 0;
   // Tasks count their own work.
   slice_.budget.spendRequest(request.kind == Request::Kind::TASKS ? 0 : request.frameBytes);
   if (request.kind == Request::Kind::NODES) return runPeers(index);
@@ -384,6 +398,9 @@ void HengeRequests::queueControl(const Request& request, const Operation& operat
     if (!control_.hasFew()) return respond(request, Status::BUSY);
   }
   if (operation.opcode == Opcode::HELLO) {
+    const auto features = load<uint32_t>(&request.extras[FEATURES_AT]);
+    connection.hasOrigins =
+        request.extras[ROLE_AT] == protocol::Role::FORWARDER && (features & protocol::Feature::ORIGINS) != 0;
     connection.name = operation.key.substr(0, sizeof RequestLine().client.bytes);
     // Nodes must authenticate, and so must clients that name a user.
     const bool mustAuthenticate = request.extras[ROLE_AT] == protocol::Role::PEER || !operation.value.empty();
@@ -404,9 +421,7 @@ void HengeRequests::breakOff(uint32_t requestId, Status status, std::string_view
 }
 
 bool HengeRequests::hasExpired(size_t index) const {
-  const uint16_t deadlineMs = requests_[index].deadlineMs;
-  if (deadlineMs == 0 || frameEnds_[index] > slice_.connection->heldBytes) return false;
-  return slice_.nowMs - slice_.connection->heldSinceMs >= deadlineMs;
+  return requests_[index].deadlineMs != 0 && waitedMs(index) >= requests_[index].deadlineMs;
 }
 
 }  // namespace henge

@@ -1,6 +1,7 @@
 // Runs the frames of Henge's protocol that a client or another node has sent.
 //
 //   bytes ─▶ parser ─▶ Operation ×16 ─▶ Worker::prepare ─▶ Executor ─▶ encoder ─▶ output
+//                  ├─▶ writes for a full link ─▶ deferred, and run later (henge_deferral.cc)
 //                  ├─▶ control frames, queued for JavaScript
 //                  ├─▶ requests for other nodes ─▶ Forwarder
 //                  └─▶ frames of other nodes ─▶ Follower, TaskRunner, Heartbeats
@@ -63,9 +64,16 @@ class HengeRequests {
   std::optional<protocol::Status> runOperation(size_t index);
   void logOperations(size_t count);
   uint64_t tookNs(size_t index) const;
+  uint64_t waitedMs(size_t index) const;
+  Asker askerOf(size_t index) const;
+  uint16_t originOf(const Request& request) const {
+    return slice_.connection->hasOrigins ? static_cast<uint16_t>(request.id >> 16) : uint16_t{0};
+  }
+  std::string_view frameOf(size_t index) const {
+    return bytes_.substr(frameEnds_[index] - requests_[index].frameBytes, requests_[index].frameBytes);
+  }
   bool runPeers(size_t index);
   bool runOther(size_t index, const Sentence& sentence);
-  bool isThrottled(size_t deleteBytes = 0);
   bool mayForward();
   bool forward(size_t index);
   void runTasks(const Request& request, std::string_view batch);
@@ -87,6 +95,17 @@ class HengeRequests {
     slice_.ran[static_cast<size_t>(traitsOf(opcode).timed)]++;
   }
 
+  // HOT: this is all that a request costs while no link is full.
+  bool mayHaveToWait() const {
+    return executor_.leader().throttle().isActive() || slice_.connection->deferred != nullptr;
+  }
+  bool deferOperation(size_t index);
+  bool deferOther(size_t index);
+  bool defer(size_t index, Deferred request, int link);
+  void runDeferred();
+  bool resume(const Deferred& request);
+  void noteResumedOrder(bool halts);
+
   TimeSlice& slice_;
   Worker& worker_;
   Executor& executor_;
@@ -103,6 +122,7 @@ class HengeRequests {
   BackPressure& backPressure_;
   Follower follower_;
   std::string_view bytes_;  // given to run()
+  const Deferred* resumed_ = nullptr;  // the deferred request that is running
   std::string outcomes_;
   std::array<Request, TimeSlice::BATCH> requests_;
   std::array<Operation, TimeSlice::BATCH> operations_;

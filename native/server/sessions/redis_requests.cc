@@ -98,7 +98,9 @@ size_t RedisRequests::run(std::string_view bytes) {
       connection.state = Connection::State::BROKEN;
     }
     if (conversation.client.isClosing || used == bytes.size()) break;
-    if (!conversation.accepts() || parts_.backPressure.throttles(connection)) slice_.flags |= OutputFlag::WAIT;
+    const bool isCrowding = parts_.forwarder.isCrowdedBy(conversation.pipeline.bytes());
+    if (!conversation.accepts() || isCrowding || parts_.backPressure.throttles(connection, slice_.nowMs))
+      slice_.flags |= OutputFlag::WAIT;
     else if (!slice_.hasRoom() || (used > 0 && slice_.isSliceOver())) slice_.flags |= OutputFlag::MORE;
     const size_t taken = slice_.flags == 0 ? take(conversation, bytes.substr(used)) : 0;
     if (taken == 0) break;

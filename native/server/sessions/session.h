@@ -122,6 +122,8 @@ class Session {
   // slices. `mayGather` is as in Outboxes::take().
   void sendOwed(const std::function<void(int32_t, std::string_view)>& send, bool mayGather = false);
 
+  bool hasPauses() const { return !backPressure_.isIdle(); }
+  void limitHeldBytes(size_t bytesMax) { backPressure_.limit(bytesMax); }
   // Resumes the clients that have waited for their share of the replicas.
   void endPauses() {
     if (!backPressure_.isIdle()) backPressure_.release(slice_.clock() / NANOSECONDS_PER_MS);

@@ -1,5 +1,6 @@
 // The rate that streams keep on a full link: a tenth of the node's traffic, whichever workers and clients cause it.
-// With a quarter, calls failed that the link could have carried.
+// With a quarter, calls failed that the link could have carried. Writes that a replica has missed get most of the
+// link, since a failover would lose them.
 #pragma once
 
 #include <algorithm>
@@ -11,7 +12,7 @@ namespace henge {
 
 class StreamShare {
  public:
-  double bytesPerNs() const { return SHARE * bytesPerNs_; }
+  double bytesPerNs(bool isOverdue) const { return (isOverdue ? OVERDUE_SHARE : SHARE) * bytesPerNs_; }
 
   void measure(const View& view, uint64_t nowNs) {
     if (nowNs < last_.atNs + PERIOD_NS_MIN) return;
@@ -28,6 +29,7 @@ class StreamShare {
 
  private:
   static constexpr double SHARE = 0.1;
+  static constexpr double OVERDUE_SHARE = 0.7;
   static constexpr uint64_t PERIOD_NS_MIN = 200'000'000;
   // Longer than a run. An older reading is of an earlier stream.
   static constexpr uint64_t PERIOD_NS_MAX = 8'000'000'000;

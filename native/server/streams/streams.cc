@@ -179,7 +179,8 @@ void Streams::reserveShare(const Run& run, uint64_t probeNs, uint64_t nowNs) {
   share_.measure(worker_.view(), nowNs);
   const uint64_t shortestNs = session_.leader().shortestRoundTripMs(run.reply.connection) * NANOSECONDS_PER_MS;
   const bool isCrowded = probeNs > shortestNs + StreamWindow::TARGET_NS;
-  run.flow->window.reserve(isCrowded ? share_.bytesPerNs() / static_cast<double>(runs_.size()) : 0, probeNs);
+  const double bytesPerNs = isCrowded ? share_.bytesPerNs(session_.leader().isOverdue(run.reply.connection)) : 0;
+  run.flow->window.reserve(bytesPerNs / static_cast<double>(runs_.size()), probeNs);
 }
 
 void Streams::endRuns() {

@@ -263,7 +263,8 @@ class Mesh {
     Engine& engine = host(from).engine;
     const int32_t here = engine.dialled();
     CHECK(isLink ? engine.linkUp(here, to, UINT32_MAX) : engine.session().forwardUp(here, to, layout_.features));
-    return {from, to, here, wire::greeted(host(to).engine, wire::hello(role) + proof, role, isLink ? from : 0)};
+    const std::string hello = wire::hello(role, 1, layout_.features);
+    return {from, to, here, wire::greeted(host(to).engine, hello + proof, role, isLink ? from : 0)};
   }
 
   static Wire& find(std::deque<Wire>& wires, uint16_t from, uint16_t to) {

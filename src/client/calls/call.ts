@@ -474,6 +474,10 @@ export class Call {
     this.buffer.view.setUint8(this.start + FLAGS_AT, (flags & ~RequestFlag.LEVEL_MASK) | level);
   }
 
+  get fetchesValue(): boolean {
+    return this.opcode === Opcode.GET && (this.flags & RequestFlag.NO_VALUE) === 0;
+  }
+
   /** A read that other copies may serve if the leader cannot. A read at `quorum` is always served by the leader. */
   get isOrdinaryRead(): boolean {
     return this.opcode === Opcode.GET && !this.isPart && this.level !== ReadFlag.QUORUM;
@@ -539,7 +543,11 @@ export class Call {
 
   get key(): Buffer {
     const { keyAt } = this;
-    return this.buffer.bytes.subarray(keyAt, keyAt + this.buffer.view.getUint16(this.start + 12, true));
+    return this.buffer.bytes.subarray(keyAt, keyAt + this.keyBytes);
+  }
+
+  get keyBytes(): number {
+    return this.buffer.view.getUint16(this.start + 12, true);
   }
 
   get value(): Buffer {
@@ -547,7 +555,7 @@ export class Call {
     return this.buffer.bytes.subarray(end - this.valueBytes, end);
   }
 
-  private get keyAt(): number {
+  get keyAt(): number {
     return this.start + REQUEST_HEADER_BYTES + this.buffer.view.getUint8(this.start + EXTRAS_BYTES_AT);
   }
 
@@ -557,7 +565,7 @@ export class Call {
   }
 
   get valueBytes(): number {
-    return this.start + this.plainBytes - this.keyAt - this.buffer.view.getUint16(this.start + 12, true);
+    return this.start + this.plainBytes - this.keyAt - this.keyBytes;
   }
 
   /** Copies the frame to memory of its own, so that the call can wait while its frame buffer is reused. */

@@ -1,4 +1,4 @@
-/** Writes the waves that busy clients hold, if the app calls `process.exit` without awaiting its calls. */
+/** Writes what clients hold in waves and windows, if the app calls `process.exit` without awaiting its calls. */
 
 const flushes = new Set<() => void>();
 let isListening = false;

@@ -10,6 +10,8 @@ import { RoundTrip } from './round-trip.js';
 const SLOW_ITERATIONS_MIN = 3;
 /** Half of a full TLS record, which is the most that one read gives there. */
 const STREAM_BYTES_MIN = 8 * 1_024;
+/** As in BBR. A node may have moved away since an older sample. */
+const LEAST_FOR_MS = 10_000;
 
 /** Signs of life of a node, as its pipeline sees them. */
 export class Vitals {
@@ -33,6 +35,8 @@ export class Vitals {
   timedId = 0;
   /** When the round trip was last measured. */
   measuredAt = 0;
+  #leastMs = Number.POSITIVE_INFINITY;
+  #leastAt = 0;
   /** When the timed request was sent; undefined while it is not. */
   #timedAt: number | undefined;
   /** When a sweep first found, in this silence, a request that a healthy node serves at once. */
@@ -97,11 +101,24 @@ export class Vitals {
   /** The timed request has left the pipeline. A response counts even if its caller has given up. */
   endTiming(hasResponse: boolean): void {
     if (hasResponse && this.#timedAt !== undefined) {
-      this.roundTrip.record(Math.max(0, this.receivedAt - this.#timedAt));
+      const ms = Math.max(0, this.receivedAt - this.#timedAt);
+      this.#noteLeast(Math.min(ms, this.roundTrip.usualMs));
+      this.roundTrip.record(ms);
       this.measuredAt = this.receivedAt;
     }
     this.timedId = 0;
     this.#timedAt = undefined;
+  }
+
+  #noteLeast(ms: number): void {
+    if (ms > this.#leastMs && this.receivedAt - this.#leastAt < LEAST_FOR_MS) return;
+    this.#leastMs = ms;
+    this.#leastAt = this.receivedAt;
+  }
+
+  /** The round trip without the queues and the work of the last seconds. */
+  get leastRoundTripMs(): number {
+    return Math.min(this.#leastMs, this.roundTrip.usualMs);
   }
 
   /** How long the timed request has been in flight. */

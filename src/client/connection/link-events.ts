@@ -42,6 +42,7 @@ export interface LinkOptions extends ConnectionSettings {
   readonly flusher: Flusher;
   readonly sizes: SizesByPrefix;
   readonly waitingReads: WaitingReads;
+  readonly copiesIdOf: (key: Buffer) => number;
   /** The steady clock, for judging nodes. */
   readonly clock: () => number;
   readonly random: () => number;

@@ -46,6 +46,7 @@ import { Vitals } from './health.js';
 import { PendingCalls } from './pending.js';
 import { REPORT_ID, ReadReports } from './read-reports.js';
 import { isRenewal, type UnsentRenewal } from './renewal.js';
+import { MEDIUM_BYTES } from './window/ticket.js';
 import { type Sender, Window, type WindowSettings } from './window/window.js';
 
 /** Writes to the node, in order. The connection calls `written` when the kernel has everything. */
@@ -86,7 +87,7 @@ const KEY_WRITES_MIN = 64;
 /** A request that was refused more often waits for the cluster, so progress does not restore its whole deadline. */
 const RENEWED_ATTEMPTS_MAX = 3;
 /** A node with these features can run every call. */
-const CALL_FEATURES = FEATURES & ~Feature.TOPOLOGY_DELTAS;
+const CALL_FEATURES = FEATURES & ~(Feature.TOPOLOGY_DELTAS | Feature.ORIGINS);
 
 function handBack(write: Call): void {
   write.detach();
@@ -200,13 +201,14 @@ export class Pipeline implements FrameSink, Flushed, Sender {
    * @throws HengeError INVALID_KEY, VALUE_TOO_LARGE
    */
   append(draft: Draft, shared?: SharedReads, begun?: Begun): Promise<unknown> {
-    const isTight = !this.#pending.makeRoom() || this.#batchBytes >= this.limits.unsentBytesMax;
+    const room = roomFor(draft);
+    const isTight =
+      !this.#pending.makeRoom() || this.#batchBytes >= this.limits.unsentBytesMax || this.window.waiting.singles > 0;
     if (isTight || this.#transport === undefined || this.isHeldBack || this.refusal !== undefined) {
       this.onDemand?.();
-      const refusal = this.#refusalOf(draft.deadlineMs);
+      const refusal = this.#refusalOf(draft, room);
       if (refusal !== undefined) return this.#refusals.add(refusal, draft, this.destination);
     }
-    const room = roomFor(draft);
     if (this.#buffer.end + room > this.#buffer.bytes.length) this.#nextBuffer(room);
     const buffer = this.#buffer;
     const id = this.#pending.nextId();
@@ -226,8 +228,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     });
     const call = new Call(draft, this.#clockMs + draft.deadlineMs, buffer, resolve, reject);
     draft.tracker?.attach(call);
-    const isFree = draft.bulk === undefined && !this.window.isEngaged;
-    if (isFree || this.#passesWindow(call, draft, bytes)) this.#commit(call, id, bytes);
+    if (this.#passesWindow(call, draft, bytes)) this.#commit(call, id, bytes);
     if (isRenewal(draft)) this.#renewals = (this.#renewals ?? new Map()).set(call, { result: promise });
     shared?.add(call);
     if (begun !== undefined) begun(call);
@@ -259,7 +260,8 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     this.onDemand?.();
     const isNew = call.pipeline === undefined && call.attempts === 0 && !call.isPart;
     // The items of a bulk call wait in the window for room.
-    const refusal = this.refusal?.() ?? (call.pacing?.bulk === undefined ? this.#lackOfRoom(isNew) : undefined);
+    const refusal =
+      this.refusal?.() ?? (call.pacing?.bulk === undefined ? this.#lackOfRoom(isNew ? call.bytes : 0) : undefined);
     if (refusal !== undefined) {
       call.fail(refusal);
       return;
@@ -319,8 +321,8 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     call.start = buffer.end;
     call.bytes = bytes;
     if ((call.marks & Mark.NEEDS_ORDER) !== 0 && !this.#follow(call)) return;
-    if (call.pacing !== undefined) this.window.charge(call);
     call.batchedAt = this.#steadyMs;
+    if (call.pacing !== undefined) this.window.charge(call);
     call.sequence = this.#sequence;
     this.#sequence = (this.#sequence + 1) | 0;
     buffer.end += call.bytes;
@@ -494,7 +496,8 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     if (call === undefined || this.#isInBatch(call)) return this.#takeOther(id, bytes, at, end);
     const status = bytes[at + STATUS_AT] as number;
     const isRefusal = status !== Status.OK && REFUSALS.has(status);
-    if (!isRefusal && status !== Status.NOT_ENOUGH_REPLICAS) this.window.delivered(call, end - at);
+    if (call.pacing !== undefined && !isRefusal && status !== Status.NOT_ENOUGH_REPLICAS)
+      this.window.delivered(call, end - at, ((bytes[at + HINTS_AT] as number) & Hint.SERVER_BUSY) !== 0);
     this.#release(call, true);
     if (call.isSettled) return true;
     this.vitals.onResponse();
@@ -540,7 +543,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     if (call === undefined || this.isUnsent(call) || !isPlainBytes(call, header)) return undefined;
     return (value) => {
       if (this.#pending.find(id) !== call) return false;
-      this.window.delivered(call, RESPONSE_HEADER_BYTES + value.length);
+      if (call.pacing !== undefined) this.window.delivered(call, RESPONSE_HEADER_BYTES + value.length);
       this.#release(call, true);
       if (call.isSettled) return true;
       this.vitals.onResponse();
@@ -570,7 +573,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
       if (!isUnsent && isOwnDelay && (!isBehind || this.isHeldBack)) this.vitals.timedOut();
     }
     if (isBatchThinner) this.#rewrite();
-    this.window.sweep(this.#pending.calls);
+    this.window.sweep();
   }
 
   fillsLink(steadyMs: number): boolean {
@@ -728,16 +731,23 @@ export class Pipeline implements FrameSink, Flushed, Sender {
   }
 
   /** The error if a new call cannot be accepted. */
-  #refusalOf(deadlineMs: number): HengeError | undefined {
+  #refusalOf({ deadlineMs, bulk }: Draft, bytes: number): HengeError | undefined {
     if (this.refusal !== undefined) return this.refusal();
     if (this.isGivenUp(deadlineMs)) return unreachableError(this.lostBy);
-    return this.#lackOfRoom(true);
+    return this.#lackOfRoom(bytes, bulk !== undefined);
   }
 
-  /** The bytes of a call that is not new were counted before. */
-  #lackOfRoom(isNew: boolean): HengeError | undefined {
-    if (isNew && this.#batchBytes >= this.limits.unsentBytesMax) return this.#full('bytes unsent');
-    return this.#pending.makeRoom() ? undefined : this.#full('requests in flight');
+  /**
+   * `bytes`: 0 if the call was counted before. Single calls that wait for the window count too, except against a bulk
+   * call. Their bytes refuse no small call, which would pass them.
+   */
+  #lackOfRoom(bytes: number, isBulk = false): HengeError | undefined {
+    const { singles, singleBytes } = this.window.waiting;
+    const counts = bytes > 0 && !isBulk;
+    const unsentBytes = this.#batchBytes + (counts && bytes > MEDIUM_BYTES ? singleBytes : 0);
+    if (bytes > 0 && unsentBytes >= this.limits.unsentBytesMax) return this.#full('bytes unsent');
+    const isFull = !this.#pending.makeRoom() || (counts && this.inFlight + singles >= this.limits.inFlightMax);
+    return isFull ? this.#full('requests in flight') : undefined;
   }
 
   /** Made once, since each call gets a copy with its own key. */

@@ -11,6 +11,7 @@ import { performance } from '../base/timers.js';
 import { Bulk, Mark, ReadFlag, ResultKind } from '../calls/call.js';
 import { putTtl, TTL_AT } from '../calls/extras.js';
 import { Draft } from '../calls/request.js';
+import { ValueSizes } from '../calls/value-sizes.js';
 import { copiesOf } from '../routing/quorum.js';
 import type { Topology } from '../routing/routes.js';
 import { chunkCountOf, decodeHead, type Head } from './head.js';
@@ -180,7 +181,8 @@ export class Chunks {
 
   #bulkOf(direction: 'read' | 'write', { level }: Job): Bulk {
     const name = `${direction} ${level}`;
-    this.#bulks[name] ??= new Bulk(true);
+    // Chunks say nothing about the values whose keys have the same prefix.
+    this.#bulks[name] ??= Object.assign(new Bulk(true), { sizes: new ValueSizes() });
     return this.#bulks[name];
   }
 

@@ -127,6 +127,7 @@ export class ClusterMap {
       quickestMs,
       sizes: new SizesByPrefix(),
       waitingReads: this.waitingReads,
+      copiesIdOf: (key) => (this.only === undefined ? (this.routes?.copiesIdOf(slotOf(key)) ?? 0) : 0),
     };
     this.#seeds = new SeedLinks(settings.seeds, (address) => {
       const link = this.#makeLink(address, undefined);

@@ -284,6 +284,13 @@ export class RequestRouter {
     return false;
   }
 
+  /** Sends the single reads under the prefix that wait in a window, so that a clear does not overtake them. */
+  releaseReads(prefix: Key): void {
+    const bytes = Buffer.from(prefix);
+    const isWanted = ({ isWrite, key }: Call): boolean => !isWrite && key.subarray(0, bytes.length).equals(bytes);
+    for (const { pipeline } of this.#map.allLinks()) pipeline.window.release(isWanted);
+  }
+
   /** Some node keeps refusing a request: it is overloaded, has lost the registry, or takes over from a lost node. */
   get hasRefusingNode(): boolean {
     return this.#deadlines.steady.now() - this.#refusedAt < REFUSAL_LASTS_MS;

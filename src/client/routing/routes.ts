@@ -100,6 +100,8 @@ export class Routes {
   readonly #members: Uint16Array;
   /** Made when a replica set is first needed. Most requests need only the leaders. */
   #findReplicaSet: ((slot: number) => EpochReplicaSets) | undefined;
+  /** By slot, plus one; 0: not worked out yet. */
+  #copiesIds: Uint8Array | undefined;
   #idle: readonly string[] | undefined;
 
   /** `topology` may be replaced by a newer one of the same epoch: then only addresses differ. */
@@ -165,6 +167,13 @@ export class Routes {
   /** All members of the slot's replica set, including those that are away or not in sync. */
   replicaSetOf(slot: number): number[] {
     return this.#inReplicaSet(slot, () => true);
+  }
+
+  /** A number below 255. It is the same for slots with the same members, and differs for most others. */
+  copiesIdOf(slot: number): number {
+    this.#copiesIds ??= new Uint8Array(SLOTS);
+    this.#copiesIds[slot] ||= 1 + (this.replicaSetOf(slot).reduce((sum, member) => sum + Math.abs(member), 0) % 255);
+    return (this.#copiesIds[slot] as number) - 1;
   }
 
   /** The members in a slot's replica set whose role bits, a ReplicaRole with its ReplicaMarks, are wanted. */

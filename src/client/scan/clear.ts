@@ -63,6 +63,7 @@ export async function clearWithChunks(router: RequestRouter, clear: Clear): Prom
 async function clearAll(router: RequestRouter, clear: Clear): Promise<number> {
   const nodes = await nodesOf(router, clear.deadlineMs);
   if (clear.signal?.aborted) throw abortError(clear.signal, false);
+  router.releaseReads(clear.prefix);
   try {
     const [first, begun] = await begin(router, nodes, clear);
     const isMarked = begun.horizon === BigInt(Horizon.ALL_MARKED);

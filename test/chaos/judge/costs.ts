@@ -48,6 +48,8 @@ export interface Circumstances {
   readonly codesAllowed: readonly string[];
   /** The largest error of any node's clock. */
   readonly skewMs: number;
+  /** The calls a second that a congested node cannot carry. Default 0. */
+  readonly excessPerSecond?: number;
 }
 
 /** How long a busy machine may take to replicate a write, or to notice that a node is silent. */
@@ -59,6 +61,8 @@ const ISOLATED_MS = 5_000;
 /** How long a read may take on a busy machine, once no write holds it up. */
 const READ_MS = 500;
 const NEAREST_LAG_MS_MAX = 2_000;
+/** A run may shed this multiple of its excess. */
+const SHED_FACTOR = 1.5;
 
 export class Costs {
   readonly excuses = new Excuses();
@@ -130,13 +134,20 @@ export class Costs {
     const isCongested = this.has('congestion', failure) && UNAVAILABLE.includes(failure.code);
     if (excuses.allow('slowNode', isCongested)) return true;
     const isShed = failure.code === 'QUEUE_FULL' && !failure.maybeApplied;
-    if (excuses.allow('shedCall', isShed && this.has('congestion', failure))) return true;
+    if (excuses.allow('shedCall', isShed && this.has('congestion', failure) && this.#mayShedMore())) return true;
     const majority = Math.floor(rf / 2) + 1;
     const left = rf - this.#during(failure, ['silence', 'death']);
     // Too few copies are left to include one of every acknowledged quorum, or no copy is left.
     if (excuses.allow('tooFewCopies', left < rf - majority + 1)) return true;
     const hasMajority = left >= majority && this.#during(failure, ['division', 'isolation']) === 0;
     return excuses.allow('tooFewCopies', failure.level === 'quorum' && !hasMajority && isLackOfCopies(failure.code));
+  }
+
+  #mayShedMore(): boolean {
+    const { faults, excessPerSecond = 0 } = this.circumstances;
+    const congestions = faults.filter(({ harm }) => harm === 'congestion');
+    const ms = congestions.reduce((sum, { fromMs, untilMs }) => sum + untilMs - fromMs + NOTICE_MS, 0);
+    return (this.excuses.counts.shedCall ?? 0) < (SHED_FACTOR * excessPerSecond * ms) / 1_000;
   }
 
   #explainsForFeature(failure: Failure): boolean {

@@ -29,6 +29,8 @@ export interface LoadOptions {
   readonly perSecond: number;
   /** Number of keys that are set and deleted at `quorum`. A quarter as many are used at `one`. */
   readonly keys: number;
+  /** The share of the calls that a congested node cannot carry. */
+  readonly excess?: number;
   /** Size of each value. */
   readonly bytes: number;
   /** Values have mixed sizes, up to `bytes`. */
@@ -77,6 +79,7 @@ export class Load {
     private readonly random: Random,
     private readonly parts: Parts,
     private readonly perSecond: number,
+    private readonly excess: number,
   ) {}
 
   /** Resolves when the first values are written and the load has begun. */
@@ -87,7 +90,7 @@ export class Load {
     const parts = otherRegion
       ? await appParts(caller, random, otherRegion)
       : (options.isTagged ? taggedParts : usualParts)(caller, random, options);
-    const load = new Load(caller, random, parts, perSecond);
+    const load = new Load(caller, random, parts, perSecond, options.excess ?? 0);
     for (const [, part] of parts) await part.fill?.();
     load.#running = load.#run();
     return load;
@@ -102,7 +105,7 @@ export class Load {
     await sleep(REST_MS);
     for (const [, part] of this.parts) await part.check?.();
     await this.caller.close();
-    const costs = new Costs(circumstances);
+    const costs = new Costs({ ...circumstances, excessPerSecond: this.excess * this.perSecond });
     const { calls, failures, stalledFailures, overdue, longestReadMs, longestWriteMs } = this.caller;
     const judged = this.#figures();
     const unused = Object.keys(judged).filter((name) => judged[name] === 0);

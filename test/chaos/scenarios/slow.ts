@@ -56,7 +56,8 @@ const KINDS: readonly Slowness[] = [
     effect: 'behind',
     holdsUpReturns: true,
     cluster: NETWORK,
-    load: LARGE,
+    // Two thirds of the calls need the node, and it carries two thirds of those.
+    load: { ...LARGE, excess: 2 / 9 },
     begin: (cluster, name) => cluster.shape(bothWays(cluster.host(name)), { megabitsPerSecond: 4 }),
   },
   {
@@ -72,7 +73,8 @@ const KINDS: readonly Slowness[] = [
     name: 'starved-node',
     what: 'gets a processor for 30 ms of every 230',
     effect: 'behind',
-    load: SMALL,
+    // It can do the work, only late. At worst it fails the calls that it leads in half of its pauses.
+    load: { ...SMALL, excess: 1 / 6 },
     begin: (cluster, name) => cluster.node(name).starve({ pauseMs: 200, runMs: 30 }),
   },
 ];

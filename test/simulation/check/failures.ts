@@ -32,6 +32,8 @@ function holdsUp(write: Operation, { client, key, beganMs, kind, level }: Operat
 export function mayFail(call: Operation, facts: Facts): boolean {
   const [{ excuses }, { level, outcome }] = [facts, call];
   const condition = facts.conditionOf(call.key, call);
+  // In full memories, all clients write the items that keep them full.
+  const isHeavyWrite = call.kind !== 'get' && (call.isHeavy ?? facts.isFull);
   const isStrict = level === 'quorum' || level === 'all';
   return (
     excuses.allow('noLeader', condition.lacksLeader || call.wasCutOff === true) ||
@@ -41,8 +43,7 @@ export function mayFail(call: Operation, facts: Facts): boolean {
     excuses.allow('brokenConnection', condition.lacksForwarder) ||
     excuses.allow('pausedClient', call.wasPaused === true) ||
     excuses.allow('slowNode', needsSlowNode(call, facts)) ||
-    // In full memories, all clients write the items that keep them full.
-    excuses.allow('heavyWriter', (call.isHeavy ?? facts.isFull) && condition.isThrottled === true) ||
+    excuses.allow('heavyWriter', isHeavyWrite && condition.isThrottled === true) ||
     excuses.allow('laggingCopy', awaitsSlowCopy(call, facts))
   );
 }

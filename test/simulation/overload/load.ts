@@ -1,7 +1,7 @@
 /** The heavy clients of an overload, and a light app beside them. Each key has one writer, which numbers its writes. */
 
 import type { Random } from '../../../rig/random.js';
-import type { Henge } from '../../../src/client/index.js';
+import type { Henge, HengeError } from '../../../src/client/index.js';
 import { type NumberedWrite, OVERLOAD_LAG_MS_MAX } from '../check/overload.js';
 import { SimClient } from '../world/client.js';
 import { keyInSlot } from '../world/keys.js';
@@ -30,6 +30,9 @@ export class Load {
   readonly writes = new Map<string, NumberedWrite[]>();
   /** Values of the heavy clients that arrived in time. */
   served = 0;
+  /** Values of their open calls that have ended, and those of them that failed with QUEUE_FULL. */
+  offered = 0;
+  shed = 0;
   /** Failed calls of the light app, and failed deletes of the heavy clients. */
   lightFailures = 0;
   open = 0;
@@ -117,10 +120,24 @@ export class Load {
     return outcome === 'ok' ? 1 : 0;
   }
 
+  async #counted<T>(call: Promise<T>, values: number): Promise<T> {
+    try {
+      return await call;
+    } catch (error) {
+      if ((error as HengeError).code === 'QUEUE_FULL') this.shed += values;
+      throw error;
+    } finally {
+      this.offered += values;
+    }
+  }
+
   async #set(client: SimClient, key: string, options: Parameters<Henge['set']>[2] = {}): Promise<void> {
     const isLight = client === this.#light;
     const { write, value } = this.#begin(key, isLight ? 0 : VALUE_BYTES);
-    const { outcome } = await client.call((cache) => cache.set(key, value, options), options.deadlineMs);
+    const { outcome } = await client.call(
+      (cache) => this.#counted(cache.set(key, value, options), isLight || !isOpen(this.plot) ? 0 : 1),
+      options.deadlineMs,
+    );
     const served = this.#end(write, outcome);
     if (isLight) this.lightFailures += 1 - served;
     else this.served += served;
@@ -148,7 +165,9 @@ export class Load {
     );
     // Equal reads that wait would share a request, and so exceed the capacity.
     const deadlineMs = DEADLINE_MS - (this.#count++ % 200);
-    const { outcome } = await client.call((cache) => cache.getMany(wanted, { deadlineMs }));
+    const { outcome } = await client.call((cache) =>
+      this.#counted(cache.getMany(wanted, { deadlineMs }), wanted.length),
+    );
     if (outcome === 'ok') this.served += wanted.length;
   }
 

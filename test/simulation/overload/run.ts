@@ -5,6 +5,7 @@
  */
 
 import { Random } from '../../../rig/random.js';
+import { Excuses } from '../../support/excuses.js';
 import { checkLastWrite, checkSteadyOverload, OVERLOAD_LAG_MS_MAX, type SteadyFigures } from '../check/overload.js';
 import { type RunResult, START_MS, type TimedRun } from '../run.js';
 import { runOnStage, Stage } from '../slow/stage.js';
@@ -48,7 +49,7 @@ async function play(world: World, plot: Plot): Promise<Pick<RunResult, 'problems
   const lost = [...load.writes].flatMap(([key, writes]) =>
     checkLastWrite({ key, writes, found: found.get(key) }, plot.event === 'kill' ? eventAtMs : undefined),
   );
-  return { problems: [...checkSteadyOverload(steady), ...lost], operations: load.served };
+  return { problems: [...checkSteadyOverload(steady, world.excuses), ...lost], operations: load.served };
 }
 
 function narrow({ network, schedule }: World, { name }: SimNode, { roundTripMs }: Plot): void {
@@ -65,7 +66,7 @@ async function steadyFigures(stage: Stage, load: Load): Promise<SteadyFigures> {
     const beganMs = stage.nowMs;
     await stage.wait(ONSET_MS);
     const figures = await measure(stage, load);
-    if (checkSteadyOverload(figures).length === 0 || round === ROUNDS_MAX) return figures;
+    if (checkSteadyOverload(figures, new Excuses()).length === 0 || round === ROUNDS_MAX) return figures;
     const mayBeDemoted = round === 1 && figures.lagMs > OVERLOAD_LAG_MS_MAX && world.nodes.length > 2;
     // After a promotion the copy is slow again, and gets its time anew.
     const wasDemoted = world.demotions.some((one) => (one.endedMs < Infinity ? one.endedMs : one.beganMs) >= beganMs);
@@ -74,14 +75,20 @@ async function steadyFigures(stage: Stage, load: Load): Promise<SteadyFigures> {
 }
 
 async function measure(stage: Stage, load: Load): Promise<SteadyFigures> {
-  const { served, lightFailures } = load;
+  const { served, offered, shed, lightFailures } = load;
   let lagMs = 0;
   for (let ms = 0; ms < STEADY_MS; ms += LOOK_MS) {
     await stage.wait(LOOK_MS);
     lagMs = Math.max(lagMs, quorumLagMs(stage));
   }
-  const goodput = (load.served - served) / STEADY_MS / load.capacity;
-  return { goodput, lagMs, lightFailures: load.lightFailures - lightFailures };
+  const shareOf = (values: number): number => values / STEADY_MS / load.capacity;
+  return {
+    goodput: shareOf(load.served - served),
+    shed: shareOf(load.shed - shed),
+    excess: Math.max(0, shareOf(load.offered - offered) - 1),
+    lagMs,
+    lightFailures: load.lightFailures - lightFailures,
+  };
 }
 
 /** The longest time for which a slot's quickest replica has lacked a write. */

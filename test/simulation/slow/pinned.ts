@@ -71,7 +71,7 @@ export const PINNED: Readonly<Record<string, Pinned>> = {
     sights: [during(startOf(FAULT), DEMOTING), during(startOf(BYPASSED), FAULT), isGone('it')],
   },
   'capped outbound, a restarted node takes its slots back from the slow one': {
-    seed: 1_961_250_599,
+    seed: 1_961_250_433,
     sights: [during(takesOver(STRUCK), after(returns(STRUCK), 100), BACKLOG)],
   },
   '200 ms late, a step of the factor during the hand-over': {

@@ -227,9 +227,15 @@ describe('a failed call', () => {
 
 test('a call may be shed only unsent, and while a link is full', () => {
   const shed: Failure = { ...span(100), isWrite: true, level: 'one', code: 'QUEUE_FULL', maybeApplied: false };
-  const full = costs([{ ...death(0), harm: 'congestion' }]);
+  const full = costs([{ ...death(0), harm: 'congestion' }], { excessPerSecond: 10 });
   expect(full.accountFor(shed)).toBe(true);
   expect(full.accountFor({ ...shed, maybeApplied: true })).toBe(false);
   expect(full.accountFor({ ...shed, ...span(10_000) })).toBe(false);
   expect(costs([death(0)]).accountFor(shed)).toBe(false);
+});
+
+test('a run may not shed far more than its excess', () => {
+  const shed: Failure = { ...span(100), isWrite: true, level: 'one', code: 'QUEUE_FULL', maybeApplied: false };
+  const full = costs([{ what: '', harm: 'congestion', fromMs: 0, untilMs: 8_000 }], { excessPerSecond: 10 });
+  expect(Array.from({ length: 1_000 }, () => full.accountFor(shed)).filter(Boolean)).toHaveLength(150);
 });

@@ -1,6 +1,6 @@
 /** Bulk calls to a node that moves 4 MB a second, so that each takes twice the client's deadline. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { WindowSize } from '../../../src/client/connection/window/window-size.js';
+import { BULK_QUEUE_MS, WindowSize } from '../../../src/client/connection/window/window-size.js';
 import { Henge } from '../../../src/index.js';
 import { Opcode } from '../../../src/protocol/index.js';
 import { ReferenceCluster } from '../../support/client-cluster.js';
@@ -139,10 +139,44 @@ it('close() lets waiting requests finish', async () => {
   expect(server.items.size).toBe(160);
 });
 
+it('calls that wait for the window count towards unsentBytesMax at once', async () => {
+  await using narrow = await Henge.connect({ seeds: server.address, unsentBytesMax: 200_000 });
+  const calls = Promise.allSettled(KEYS.map((key) => narrow.set(key, PAGE)));
+  expect(Henge.routerOf(narrow).linkNamed('a')?.pipeline.window.waiting.count).toBeLessThanOrEqual(10);
+  expect(await narrow.has('none')).toBe(false);
+  expect((await calls).filter(({ status }) => status === 'fulfilled')).toHaveLength(10);
+});
+
+it('writes that wait for the window are written if the process exits, also behind a read', async () => {
+  await using leaving = await Henge.connect({ seeds: server.address });
+  const calls = Promise.all([...KEYS.slice(0, 20).map((key) => leaving.get(key)), leaving.set('page:19', PAGE)]);
+  await Promise.resolve();
+  const { pipeline } = Henge.routerOf(leaving).linkNamed('a') ?? {};
+  expect(pipeline?.window.waiting.count).toBeGreaterThan(0);
+  process.listeners('exit').find(({ name }) => name === 'flushAll')?.(0);
+  expect([pipeline?.window.waiting.count, pipeline?.waiting(true).length]).toEqual([0, 21]);
+  await calls;
+});
+
+it('the chunks of a large value do not make reads of tags or locks seem large', async () => {
+  await client.set('report', Buffer.alloc(4_000_000));
+  await client.get('report');
+  await client.set('a', 1, { tags: ['t'] });
+  server.intercept = () => ({ delayMs: DEADLINE_MS / 8 });
+  const keys = Array.from({ length: 100 }, (_, at) => `small:${at}`);
+  await Promise.all(keys.map((key) => client.set(key, 1, { tags: [key] })));
+  expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual(keys.map(() => 1));
+});
+
+function deliver(window: WindowSize, bytes: number, sentAt: number, latencyMs: number): void {
+  const usual = { targetMs: BULK_QUEUE_MS, deadlineMs: Infinity, isUsedUp: true, isOverloaded: false, iterationMs: 0 };
+  window.delivered({ ...usual, bytes, sentAt, receivedAt: sentAt + latencyMs, aheadBytes: window.bytes });
+}
+
 it('the window grows again after its node has moved further away', () => {
-  const [window, kind] = [Object.assign(new WindowSize(), { isUsedUp: true }), { baseMs: Infinity }];
-  window.delivered(kind, 10_000, 0, 1);
-  for (let sentAt = 0; sentAt < 2_000; sentAt += 10) window.delivered(kind, 10_000, sentAt, sentAt + 200);
+  const window = new WindowSize();
+  deliver(window, 10_000, 0, 1);
+  for (let sentAt = 0; sentAt < 2_000; sentAt += 10) deliver(window, 10_000, sentAt, 200);
   expect(window.bytes).toBeGreaterThan(1_000_000);
 });
 
@@ -156,8 +190,8 @@ it('a call does not inherit the window of a link that was wide', async () => {
 
 it('the window shrinks if every large value is slow, unless the node is as far away', () => {
   const bytesAfter = (roundTripMs: number): number => {
-    const [window, kind] = [Object.assign(new WindowSize(), { isUsedUp: true, roundTripMs }), { baseMs: Infinity }];
-    for (let sentAt = 0; sentAt < 5_000; sentAt += 500) window.delivered(kind, 100_000, sentAt, sentAt + 480);
+    const window = Object.assign(new WindowSize(), { roundTripMs });
+    for (let sentAt = 0; sentAt < 5_000; sentAt += 500) deliver(window, 100_000, sentAt, 480);
     return window.bytes;
   };
   expect(bytesAfter(20)).toBeLessThan(100_000);

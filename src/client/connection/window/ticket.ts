@@ -1,25 +1,38 @@
 /** A request's place in the window of one connection, from its arrival until it leaves the pipeline. */
 
-import { Opcode, RequestFlag } from '../../../protocol/index.js';
+import { Opcode } from '../../../protocol/index.js';
 import type { Bulk, Call, Pacing } from '../../calls/call.js';
 import type { ValueSizes } from '../../calls/value-sizes.js';
 
-/** Small, medium and large requests are in different lanes. */
-const MEDIUM_BYTES = 1_024;
+/** Requests of different sizes are in different lanes, and so are single reads of unknown size. */
+export const Size = { TINY: 0, SMALL: 1, MEDIUM: 2, LARGE: 3, UNKNOWN: 4 } as const;
+const SMALL_BYTES = 256;
+export const MEDIUM_BYTES = 1_024;
 const LARGE_BYTES = 32_768;
 /** So are those of short, medium and long lists. */
 const SHORT_LIST = 64;
 const MEDIUM_LIST = 1_024;
-/** Deletes, and the requests of tags and locks. */
-export const URGENT_LANE = 0;
+/** So are writes for different replicas. Each lane has a window, and those add up, so some replicas share one. */
+const COPIES_LANES = 4;
+const USUAL_DEADLINE_MS = 1_000;
+
+export const sizeOfLane = (laneId: number): number => (laneId >> 3) & 7;
 
 export class Ticket<Lane = unknown> implements Pacing {
   isWaiting = false;
   wasPaced = false;
   /** The bytes that it holds of the window; 0 while it is not in flight. */
   cost = 0;
+  /** The bytes of the calls before it that went without a ticket. It stands for them. */
+  carried = 0;
+  /** Its lane's cost when it was sent. */
+  ahead = 0;
   /** Deletes, invalidations and locks fail only at their deadline. */
   isUrgent = false;
+  /** It is in flight, and one of many reads whose responses may fill the link. */
+  isStreamed = false;
+  /** Names the replicas for which a single call may have to wait. */
+  copiesId = 0;
   /** Set by the window before any use. */
   lane!: Lane;
   /** While it waits: since when, in real time, and its neighbours in the lane. */
@@ -39,7 +52,7 @@ export class Ticket<Lane = unknown> implements Pacing {
     readonly deadlineMs: number,
     readonly sizes: ValueSizes,
   ) {
-    this.fetchesValue = call.opcode === Opcode.GET && (call.flags & RequestFlag.NO_VALUE) === 0;
+    this.fetchesValue = call.fetchesValue;
   }
 
   /** The size of the request with its response. */
@@ -50,13 +63,18 @@ export class Ticket<Lane = unknown> implements Pacing {
   /** Requests share a lane if they cost about the same, wait for the same, and have about as much time. */
   get laneId(): number {
     const { call, bulk, expectedBytes } = this;
-    if (bulk === undefined && this.isUrgent) return URGENT_LANE;
     const list = bulk === undefined ? 0 : 1 + +(bulk.size > SHORT_LIST) + +(bulk.size > MEDIUM_LIST);
     const kind = +(call.opcode === Opcode.GET) | (+call.isServedAtOnce << 1) | (+this.isUrgent << 2);
-    const size = +(expectedBytes >= MEDIUM_BYTES) + +(expectedBytes >= LARGE_BYTES);
-    // Deadlines within a factor of four.
-    const time = ((Math.clz32(this.deadlineMs) + 1) & ~1) | +(bulk?.renewsDeadlines === true);
-    return 1 + (kind | (size << 3) | (list << 5) | (time << 7));
+    const isUnknown = bulk === undefined && this.fetchesValue && !this.isUrgent && !this.sizes.isKnown;
+    const isAboveTiny = expectedBytes >= SMALL_BYTES || bulk !== undefined;
+    const size = isUnknown
+      ? Size.UNKNOWN
+      : +isAboveTiny + +(expectedBytes >= MEDIUM_BYTES) + +(expectedBytes >= LARGE_BYTES);
+    // Deadlines within a factor of four. Repeated requests must not open further lanes, and their windows.
+    const isRepeated = call.attempts > 0 || call.isPart;
+    const deadlineMs = isRepeated ? Math.max(this.deadlineMs, USUAL_DEADLINE_MS) : this.deadlineMs;
+    const time = ((Math.clz32(deadlineMs) + 1) & ~1) | +(bulk?.renewsDeadlines === true);
+    return kind | (size << 3) | (list << 6) | ((this.copiesId % COPIES_LANES) << 8) | (time << 10);
   }
 
   /** The deadline of a bulk call counts from its last progress. Callers that share the request did not ask for that. */

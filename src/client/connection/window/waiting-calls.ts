@@ -19,6 +19,9 @@ export class WaitingCalls {
   count = 0;
   /** The memory of those that belong to bulk calls. */
   bulkBytes = 0;
+  /** The other calls, and the bytes of their frames. */
+  singles = 0;
+  singleBytes = 0;
   /** The lanes in which requests wait. */
   readonly lanes = new Set<Lane>();
   readonly #frames = new WaitingFrames();
@@ -27,28 +30,33 @@ export class WaitingCalls {
 
   /** Copies the frame, so the call's buffer may be reused. */
   add(ticket: Ticket<Lane>, sinceMs: number): void {
-    const { call, bulk } = ticket;
+    const { call } = ticket;
     this.#frames.keep(call);
     this.#enter(ticket, ticket.lane);
     ticket.sinceMs = sinceMs;
     ticket.isWaiting = ticket.wasPaced = true;
     if (call.opcode === Opcode.GET) this.reads.add(ticket);
-    this.count++;
-    if (bulk === undefined) return;
-    bulk.waiting++;
-    this.bulkBytes += call.bytes + TICKET_BYTES;
+    this.#count(ticket, 1);
   }
 
   remove(ticket: Ticket<Lane>): void {
-    const { call, bulk } = ticket;
+    const { call } = ticket;
     this.#leave(ticket);
     ticket.isWaiting = false;
     if (call.opcode === Opcode.GET) this.reads.delete(ticket);
+    this.#count(ticket, -1);
     ticket.onLeave?.(false);
-    this.count--;
-    if (bulk === undefined) return;
-    bulk.waiting--;
-    this.bulkBytes -= call.bytes + TICKET_BYTES;
+  }
+
+  #count({ call, bulk }: Ticket<Lane>, change: number): void {
+    this.count += change;
+    if (bulk === undefined) {
+      this.singles += change;
+      this.singleBytes += change * call.bytes;
+    } else {
+      bulk.waiting += change;
+      this.bulkBytes += change * (call.bytes + TICKET_BYTES);
+    }
   }
 
   move(ticket: Ticket<Lane>, lane: Lane): void {

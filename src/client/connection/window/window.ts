@@ -5,26 +5,25 @@
  *   call ──▶ its lane has room? ──▶ the pipeline's batch
  *                 └ no ──▶ waits in the lane ──▶ a response makes room, or it is shed (lane.ts)
  *
- * Bulk calls always keep to the window. Other calls do so only in an *overload*, when a standing queue
- * (standing-queue.ts) has outgrown their deadlines: a window has to grow, and would cost a burst several round trips.
- * The lanes in which requests wait share the window equally.
+ * Every call keeps to the window of its lane (window-size.ts), so a job holds up no call of another kind. A ticket adds
+ * an eighth to the processor time of a small call. So while nothing waits, one ticket stands for several such calls.
  */
 
 import { isKeyed, Opcode } from '../../../protocol/index.js';
 import type { Deadlines } from '../../base/deadlines.js';
 import { HengeError } from '../../base/errors.js';
-import { reservedKey } from '../../base/reserved.js';
+import { isReserved } from '../../base/reserved.js';
 import { queueMicrotask } from '../../base/timers.js';
-import { type Bulk, type Call, Mark, type Queued } from '../../calls/call.js';
+import type { Bulk, Call, Queued } from '../../calls/call.js';
 import { deadlineError, shedError } from '../../calls/response.js';
-import type { SizesByPrefix } from '../../calls/value-sizes.js';
+import type { SizesByPrefix, ValueSizes } from '../../calls/value-sizes.js';
+import { cancelFlushAtExit, flushAtExit } from '../exit-flushes.js';
 import type { Vitals } from '../health.js';
 import { Lane } from './lane.js';
-import { StandingQueue } from './standing-queue.js';
-import { Ticket, URGENT_LANE } from './ticket.js';
+import { MEDIUM_BYTES, Size, sizeOfLane, Ticket } from './ticket.js';
 import { WaitingCalls } from './waiting-calls.js';
 import type { WaitingReads } from './waiting-reads.js';
-import { IDLE_MS, WindowSize } from './window-size.js';
+import { BULK_QUEUE_MS, IDLE_MS } from './window-size.js';
 
 /** A pipeline, as its window sees it. */
 export interface Sender {
@@ -34,8 +33,10 @@ export interface Sender {
   readonly isHeldBack: boolean;
   readonly lostBy: HengeError | undefined;
   isOverdue(deadlineAt: number): boolean;
+  quietMs(steadyMs: number): number;
   /** Puts a call that has waited into the batch. */
   sendWaiting(call: Call): void;
+  flush(nowMs: number): boolean;
 }
 
 export interface WindowSettings {
@@ -43,49 +44,38 @@ export interface WindowSettings {
   readonly unsentBytesMax: number;
   readonly sizes: SizesByPrefix;
   readonly waitingReads: WaitingReads;
+  /** See Routes.copiesIdOf. Default: all keys have the same copies. */
+  readonly copiesIdOf?: (key: Buffer) => number;
 }
 
-/** An overload is over when no call has waited or been slow for this share of its deadline, or for this time. */
-const CALM_SHARE = 1 / 5;
-const CALM_MS_MAX = 2_000;
-/** A call is slow if it queues for this share of its deadline on the way. */
-const SLOW_SHARE = 1 / 2;
-/** A queue that has stood for so many deadlines is no burst, and must not grow until deletes fail in it. */
-const LASTING = { deadlines: 2, share: 3 / 4 };
-/** Some dozens of small calls. */
-const LANE_BYTES_MIN = 8 * 1_024;
+/** What may go without a ticket between two calls that have one. */
+const UNMEASURED = { calls: 15, bytes: 16 * 1_024 };
+/** A shorter silence says nothing, and a longer one fails usual calls anyway. */
+const SILENCE_MS = { min: 100, max: 1_000 };
 /** Bytes that count as progress. A smaller bulk call that never waits keeps its first deadline. */
 const PROGRESS_BYTES = 32 * 1_024;
-/** Calls of smaller values inherit the window from each other: growing it anew would take much of their time. */
-const SMALL_BYTES = 1_024;
 /** A link is full if bytes came within this time, and reads take twice as long. */
 const FULL_LINK_MS = 75;
 /** A sweep looks at every waiting call, so a long line gets fewer sweeps. */
 const SWEPT_PER_MS_MAX = 250;
-const RESERVED_MARK = reservedKey('', '');
 
 const ticketOf = (call: Call): Ticket<Lane> => call.pacing as Ticket<Lane>;
 
 export class Window {
-  /** Every call must ask for admission. Otherwise only those of bulk calls do. */
-  isEngaged = false;
-  /** Reads in flight that were admitted. */
+  /** Some lane is congested. */
+  isOverloaded = false;
+  /** Reads in flight whose responses may fill the link. */
   reads = 0;
   readonly waiting: WaitingCalls;
-  readonly #size = new WindowSize();
   readonly #lanes = new Map<number, Lane>();
-  /** A node can hold writes back, and serve reads at once. */
-  readonly #ofReads = new StandingQueue();
-  readonly #ofWrites = new StandingQueue();
-  #cost = 0;
-  /** Steady times. */
-  #usedAt = Number.NEGATIVE_INFINITY;
-  #overloadedAt = Number.NEGATIVE_INFINITY;
-  #calmAt = 0;
+  /** The calls since the last ticket. */
+  #unmeasuredCalls = 0;
+  #unmeasuredBytes = 0;
+  /** When the latest request that has a result was sent, on the steady clock. */
+  #passedAt = Number.NEGATIVE_INFINITY;
   #sweepAt = 0;
   #isDue = false;
-  /** Reads without a ticket have used up the window since it was last idle, so it may grow. */
-  #isFilledByLight = false;
+  #isExiting = false;
   /** Made once, since each call gets a copy with its own key. */
   #shedError: HengeError | undefined;
   #lateError: HengeError | undefined;
@@ -98,57 +88,61 @@ export class Window {
     this.waiting = new WaitingCalls(settings.waitingReads);
   }
 
-  get isOverloaded(): boolean {
-    return this.#size.isOverloaded;
-  }
-
   /** Takes a call whose frame is written. False: it waits. `steadyMs` is a recent time. */
   admit(call: Call, bulk: Bulk | undefined, deadlineMs: number, steadyMs: number): boolean {
-    if (this.#isLight(call, bulk, steadyMs)) return true;
-    if (this.isOverloaded) this.#endOverloadIfCalm(steadyMs);
-    if (!isKeyed(call.opcode) || (bulk === undefined && !this.isOverloaded)) return true;
+    if (this.#needsNoTicket(call, bulk, steadyMs) || !isKeyed(call.opcode) || this.#isExiting) return true;
     const ticket = this.#ticketFor(call, bulk, deadlineMs);
     call.pacing = ticket;
-    if (this.#cost + this.waiting.count === 0 && !this.isOverloaded) this.#reopen(ticket, steadyMs);
+    if (this.sender.inFlight > 0) ticket.carried = this.#unmeasuredBytes;
+    this.#unmeasuredCalls = this.#unmeasuredBytes = 0;
     const { lane } = ticket;
+    this.#openIfIdle(ticket, lane, steadyMs);
     if (!this.#mayBeShed(ticket) && lane.waiting === 0 && this.#hasRoom(ticket, steadyMs)) return true;
     const nowMs = this.deadlines.now();
     if (bulk !== undefined && lane.refusesList(ticket, nowMs)) {
       bulk.isShed = true;
-      lane.noteShed(nowMs);
+      this.#noteShed(lane, nowMs);
     }
     this.waiting.add(ticket, nowMs);
-    this.isEngaged = true;
+    if (bulk === undefined) flushAtExit(this.#exit);
     this.deadlines.start();
     this.#sendSoon();
     return false;
   }
 
-  /**
-   * A ticket adds an eighth to the processor time of a small read. So a list's reads go without one while all requests
-   * in flight would fit into the window, which such values have just passed.
-   */
-  #isLight({ opcode }: Call, bulk: Bulk | undefined, steadyMs: number): boolean {
-    if (this.isEngaged || opcode !== Opcode.GET || bulk?.sizes === undefined || bulk.isShed) return false;
-    const { sizes } = bulk;
-    const { inFlight } = this.sender;
-    if (sizes.meanBytes > SMALL_BYTES || steadyMs - this.#usedAt >= IDLE_MS) return false;
-    if (inFlight >= sizes.lightReadsMax(steadyMs) || this.sender.isCrowded) return false;
-    this.#isFilledByLight ||= inFlight * sizes.meanBytes >= this.#size.bytes;
-    return inFlight * sizes.meanBytes < this.#size.bytes;
+  /** Hot path: a read costs a hash of its key's prefix. A list's reads need fresh evidence of their size. */
+  #needsNoTicket(call: Call, bulk: Bulk | undefined, steadyMs: number): boolean {
+    if (this.#unmeasuredCalls >= UNMEASURED.calls || this.waiting.count > 0 || this.isOverloaded) return false;
+    let bytes = call.bytes;
+    if (call.fetchesValue) {
+      const sizes = bulk === undefined ? this.#sizesOf(call) : bulk.sizes;
+      if (sizes === undefined || !sizes.isKnown) return false;
+      bytes = Math.max(bytes, sizes.meanBytes | 0);
+    }
+    if (this.#unmeasuredBytes + bytes > UNMEASURED.bytes) return false;
+    if (bulk !== undefined && !this.#isLightItem(call, bulk, steadyMs)) return false;
+    this.#unmeasuredCalls++;
+    this.#unmeasuredBytes += bytes;
+    return true;
+  }
+
+  #isLightItem({ opcode }: Call, { sizes, isShed }: Bulk, steadyMs: number): boolean {
+    if (opcode !== Opcode.GET || sizes === undefined || isShed || sizes.meanBytes > MEDIUM_BYTES) return false;
+    return this.sender.inFlight < sizes.lightReadsMax(steadyMs) && !this.sender.isCrowded;
   }
 
   /** An admitted call has entered the batch. */
   charge(call: Call): void {
     const ticket = ticketOf(call);
     const { lane } = ticket;
-    ticket.cost = ticket.expectedBytes;
+    if (lane.inFlight++ === 0) lane.quietSince = call.batchedAt;
+    ticket.cost = ticket.expectedBytes + ticket.carried;
     lane.cost += ticket.cost;
-    lane.inFlight++;
-    this.#cost += ticket.cost;
+    ticket.ahead = lane.cost;
     if (!ticket.fetchesValue) return;
     lane.reads++;
-    this.reads++;
+    ticket.isStreamed = ticket.bulk !== undefined || (ticket.wasPaced && call.isServedAtOnce);
+    if (ticket.isStreamed) this.reads++;
   }
 
   /** It has left the pipeline. */
@@ -158,21 +152,26 @@ export class Window {
     this.renew(call);
     lane.cost -= ticket.cost;
     lane.inFlight--;
-    this.#cost -= ticket.cost;
-    this.#isFilledByLight &&= this.#cost > 0;
     if (this.waiting.count > 0) this.#sendSoon();
-    if (!ticket.fetchesValue) return;
-    lane.reads--;
-    this.reads--;
+    if (ticket.fetchesValue) lane.reads--;
+    if (ticket.isStreamed) this.reads--;
   }
 
-  /** A call has got its result. Hot path: arithmetic only. */
-  delivered(call: Call, responseBytes: number): void {
+  /** A call with a ticket has got its result. */
+  delivered(call: Call, responseBytes: number, wasDeferred = false): void {
+    const ticket = ticketOf(call);
+    const { bulk } = ticket;
     const bytes = call.bytes + responseBytes;
-    const latencyMs = this.sender.vitals.receivedAt - call.batchedAt;
-    if (call.opcode === Opcode.GET) this.#ofReads.record(bytes, latencyMs);
-    else if (call.opcode !== Opcode.NOOP) this.#ofWrites.record(bytes, latencyMs);
-    if (call.pacing !== undefined) this.#measure(ticketOf(call), bytes);
+    const { receivedAt, silentSince: realMs } = this.sender.vitals;
+    if (ticket.fetchesValue || (call.opcode === Opcode.SET && (bulk !== undefined || !ticket.sizes.isKnown)))
+      ticket.sizes.record(bytes, receivedAt);
+    if (bulk !== undefined) bulk.bytes += bytes + ticket.carried;
+    if (bulk?.renewsDeadlines && (ticket.wasPaced || bulk.waiting > 0 || bulk.bytes >= PROGRESS_BYTES))
+      bulk.progressAt = realMs;
+    this.#passedAt = Math.max(this.#passedAt, call.batchedAt);
+    if (wasDeferred) ticket.lane.deferredAt = realMs;
+    ticket.lane.measure(ticket, bytes, { receivedAt, nowMs: realMs, iterationMs: this.deadlines.slowIterationMs });
+    this.isOverloaded ||= ticket.lane.isCongested(realMs);
   }
 
   /** The responses of all nodes share the client's link, so a read from a sound node counts their progress too. */
@@ -200,12 +199,29 @@ export class Window {
     );
     const lane = pressing && this.#ticketFor(call, pressing.request.pacing?.bulk, pressing.deadlineMs).lane;
     if (lane === undefined || lane === ticket.lane) return;
-    this.waiting.move(ticket, lane);
+    this.#move(ticket, lane);
     this.#sendSoon();
   }
 
+  /** Sends the waiting calls that `isWanted` selects, whatever the room. */
+  release(isWanted: (call: Call) => boolean): void {
+    const nowMs = this.deadlines.now();
+    for (const ticket of this.waiting.all()) {
+      const hasPlace = this.sender.inFlight < this.settings.inFlightMax;
+      if (hasPlace && ticket.isWaiting && ticket.bulk === undefined && isWanted(ticket.call)) this.#send(ticket, nowMs);
+    }
+  }
+
+  /** The app has not awaited its calls, and no response will make room for them. */
+  readonly #exit = (): void => {
+    this.#isExiting = true;
+    this.release(() => true);
+    this.sender.flush(this.deadlines.now());
+  };
+
   /** Removes and returns the calls that wait. */
   withdraw(): Call[] {
+    cancelFlushAtExit(this.#exit);
     return this.waiting.all().flatMap((ticket) => {
       const { call } = ticket;
       this.renew(call);
@@ -217,134 +233,88 @@ export class Window {
   /** Whether reads take long although bytes arrive. */
   fillsLink(calls: readonly (Call | undefined)[], steadyMs: number): boolean {
     if (this.reads === 0 || steadyMs - this.sender.vitals.receivedAt >= FULL_LINK_MS) return false;
-    return calls.some((call) => call?.pacing !== undefined && steadyMs - call.batchedAt >= 2 * FULL_LINK_MS);
+    const isPaced = (call: Call): boolean => call.pacing?.bulk !== undefined || ticketOf(call)?.isStreamed;
+    return calls.some((call) => call !== undefined && isPaced(call) && steadyMs - call.batchedAt >= 2 * FULL_LINK_MS);
   }
 
-  /** `calls`: those of the pipeline. */
-  sweep(calls: readonly (Call | undefined)[]): void {
+  sweep(): void {
     const nowMs = this.deadlines.now();
-    const steadyMs = this.deadlines.steady.at(nowMs);
-    for (const queue of [this.#ofReads, this.#ofWrites]) {
-      const isNews = queue.look(this.isOverloaded, steadyMs) && !this.isOverloaded;
-      if (isNews && this.#outlastsDeadlines(queue, calls)) this.#beginOverload(queue, calls, steadyMs);
-    }
+    this.isOverloaded &&= [...this.#lanes.values()].some((lane) => lane.isCongested(nowMs));
+    if (this.sender.inFlight > 0 && !this.isOverloaded) this.#noteSilences(this.deadlines.steady.at(nowMs));
     if (this.waiting.count > 0) this.#expire(nowMs);
-    if (this.isOverloaded) this.#endOverloadIfCalm(steadyMs);
-    this.isEngaged = this.isOverloaded || this.waiting.count > 0;
+    if (this.waiting.singles === 0) cancelFlushAtExit(this.#exit);
   }
 
-  #queueOf({ opcode }: Call): StandingQueue {
-    return opcode === Opcode.GET ? this.#ofReads : this.#ofWrites;
-  }
-
-  /** Whether a further call like those in flight would miss its deadline. A shorter queue fails nobody. */
-  #outlastsDeadlines(queue: StandingQueue, calls: readonly (Call | undefined)[]): boolean {
-    let [queued, deadlineMs] = [0, Infinity];
-    for (const call of calls) {
-      if (call === undefined || !isKeyed(call.opcode)) continue;
-      if (this.#queueOf(call) === queue) queued++;
-      const isWhole = call.pacing === undefined && call.attempts === 0 && !call.isPart && !call.is(Mark.SHORTENED);
-      if (isWhole) deadlineMs = Math.min(deadlineMs, call.deadlineMs);
+  /** A lane is silent if its node is, or if later requests pass those that await replicas. */
+  #noteSilences(steadyMs: number): void {
+    const quietMs = this.sender.quietMs(steadyMs);
+    for (const lane of this.#lanes.values()) {
+      if (lane.isBulk || lane.inFlight === 0) continue;
+      const isPassed = lane.awaitsReplicas && this.#passedAt > lane.quietSince;
+      const ms = isPassed ? steadyMs - lane.quietSince : quietMs;
+      if (ms < SILENCE_MS.min || ms > SILENCE_MS.max) continue;
+      // The next request may need other replicas than those that hold the lane up.
+      lane.size.noteSilence(ms, lane.awaitsReplicas ? (lane.first?.expectedBytes ?? 0) : 0);
     }
-    const isLasting = queue.lateForMs > LASTING.deadlines * deadlineMs;
-    return queue.msBehind(queued) >= (isLasting ? LASTING.share : 1) * deadlineMs;
-  }
-
-  #noteTrouble(forMs: number, steadyMs: number): void {
-    this.#calmAt = Math.max(this.#calmAt, steadyMs + Math.min(forMs, CALM_MS_MAX));
-  }
-
-  #endOverloadIfCalm(steadyMs: number): void {
-    if (steadyMs <= this.#calmAt) return;
-    let cost = 0;
-    for (const lane of this.#lanes.values()) if (!lane.isBulk) cost += lane.waiting > 0 ? Infinity : lane.cost;
-    this.#size.isOverloaded = 2 * cost > this.#size.bytes;
   }
 
   get #isSound(): boolean {
     return !this.sender.isHeldBack && this.sender.lostBy === undefined;
   }
 
+  #sizesOf({ buffer, keyAt, keyBytes }: Call): ValueSizes {
+    return this.settings.sizes.of(buffer.bytes, keyAt, keyAt + keyBytes);
+  }
+
   #ticketFor(call: Call, bulk: Bulk | undefined, deadlineMs: number): Ticket<Lane> {
-    const key = bulk?.sizes === undefined ? call.key.toString('latin1') : '';
-    const sizes = bulk?.sizes ?? this.settings.sizes.of(key);
+    const key = bulk === undefined ? call.key : undefined;
+    const isOwn = key !== undefined && isReserved(key);
+    const sizes = isOwn ? this.settings.sizes.reserved : (bulk?.sizes ?? this.#sizesOf(call));
     if (bulk !== undefined) bulk.sizes = sizes;
-    const isReserved = bulk === undefined && key.includes(RESERVED_MARK);
-    const ticket = new Ticket<Lane>(call, bulk, deadlineMs, isReserved ? this.settings.sizes.of('\0') : sizes);
-    if (bulk === undefined && !isReserved) sizes.meanBytes ||= this.#ofReads.meanBytes;
-    ticket.isUrgent = isReserved || call.opcode === Opcode.DELETE;
+    const ticket = new Ticket<Lane>(call, bulk, deadlineMs, sizes);
+    ticket.isUrgent = isOwn || call.opcode === Opcode.DELETE;
+    if (key !== undefined && (call.isWrite || !call.isServedAtOnce))
+      ticket.copiesId = this.settings.copiesIdOf?.(key) ?? 0;
     this.#fixDeadlineIfShort(ticket);
-    ticket.lane = this.#laneOf(ticket.laneId, bulk !== undefined);
-    // A lane that begins in an overload would take the queue for its base.
-    if (this.isOverloaded && ticket.lane.baseMs === Infinity) ticket.lane.baseMs = this.#queueOf(call).baseMs;
+    ticket.lane = this.#laneOf(ticket);
     return ticket;
   }
 
-  #laneOf(id: number, isBulk: boolean): Lane {
-    let lane = this.#lanes.get(id);
+  #laneOf({ laneId, bulk, call }: Ticket<Lane>): Lane {
+    let lane = this.#lanes.get(laneId);
     if (lane === undefined) {
-      lane = new Lane(isBulk, id === URGENT_LANE);
-      this.#lanes.set(id, lane);
+      lane = new Lane(laneId, bulk !== undefined, !call.isServedAtOnce);
+      this.#lanes.set(laneId, lane);
     }
     return lane;
   }
 
-  #reopen(ticket: Ticket<Lane>, steadyMs: number): void {
-    const idleMs = steadyMs - this.#usedAt;
-    if (idleMs >= IDLE_MS) for (const lane of this.#lanes.values()) lane.baseMs = Infinity;
-    this.#size.roundTripMs = Math.floor(Math.min(this.sender.vitals.roundTrip.usualMs, ticket.lane.baseMs));
-    if (idleMs >= IDLE_MS || ticket.expectedBytes > SMALL_BYTES) this.#size.reopen(idleMs);
+  #move(ticket: Ticket<Lane>, lane: Lane): void {
+    this.#openIfIdle(ticket, lane, this.deadlines.steady.now());
+    this.waiting.move(ticket, lane);
   }
 
-  /** The calls in flight count from now on, so no further one is sent until they have arrived. */
-  #beginOverload(queue: StandingQueue, calls: readonly (Call | undefined)[], steadyMs: number): void {
-    const bytesPerMs = this.#ofReads.bytesPerMs + this.#ofWrites.bytesPerMs;
-    this.#size.beginOverload(bytesPerMs, queue.baseMs, steadyMs);
-    this.#size.roundTripMs = queue.baseMs;
-    this.#overloadedAt = steadyMs;
-    for (const call of calls) {
-      if (call === undefined || call.pacing !== undefined || !isKeyed(call.opcode)) continue;
-      const ticket = this.#ticketFor(call, undefined, call.deadlineMs);
-      ticket.lane.latencyMs = 0;
-      call.pacing = ticket;
-      this.charge(call);
-    }
-  }
-
-  #measure(ticket: Ticket<Lane>, bytes: number): void {
-    const { call, lane, bulk } = ticket;
-    const { receivedAt, silentSince: realMs } = this.sender.vitals;
-    if (ticket.fetchesValue || (bulk !== undefined && call.opcode === Opcode.SET))
-      ticket.sizes.record(bytes, receivedAt);
-    lane.progressAt = realMs;
-    this.#usedAt = receivedAt;
-    if (bulk !== undefined) bulk.bytes += bytes;
-    if (bulk?.renewsDeadlines && (ticket.wasPaced || bulk.waiting > 0 || bulk.bytes >= PROGRESS_BYTES))
-      bulk.progressAt = realMs;
-    if (call.batchedAt <= this.#overloadedAt) return;
-    const latencyMs = Math.min(receivedAt - call.batchedAt, ticket.deadlineMs);
-    lane.measure(latencyMs);
-    if (bulk === undefined && latencyMs - this.#queueOf(call).baseMs > SLOW_SHARE * ticket.deadlineMs)
-      this.#noteTrouble(ticket.deadlineMs, receivedAt);
-    this.#size.isUsedUp = this.waiting.count > 0 || this.#isFilledByLight;
-    this.#size.delivered(lane, bytes, call.batchedAt, receivedAt);
+  /** Lists of small values inherit the window from each other: growing it anew would take much of their time. */
+  #openIfIdle({ expectedBytes }: Ticket<Lane>, lane: Lane, steadyMs: number): void {
+    if (lane.inFlight + lane.waiting > 0) return;
+    const idleMs = steadyMs - lane.quietSince;
+    if (idleMs < IDLE_MS && (!lane.isBulk || expectedBytes <= MEDIUM_BYTES)) return;
+    lane.size.reopen(this.sender.vitals.leastRoundTripMs, idleMs, this.isOverloaded);
+    // It would take a queue that is there already for its base.
+    if (!lane.isBulk) lane.size.baseMs = 2 * lane.size.roundTripMs + BULK_QUEUE_MS;
+    for (const busy of this.waiting.lanes) lane.size.baseMs = Math.min(lane.size.baseMs, busy.size.baseMs);
   }
 
   /** Such a request waits for the end of the tick even if it has room: another node's window may refuse its list. */
   #mayBeShed({ bulk, lane, expectedBytes, deadlineMs }: Ticket<Lane>): boolean {
     if (bulk !== undefined) return bulk.isShed || lane.isShedding(this.sender.vitals.silentSince);
-    return expectedBytes > SMALL_BYTES && 2 * lane.latencyMs > deadlineMs;
+    return expectedBytes > MEDIUM_BYTES && 2 * lane.latencyMs > deadlineMs;
   }
 
-  /** One request of a lane may always be in flight, however large it is. */
   #hasRoom(ticket: Ticket<Lane>, steadyMs: number): boolean {
     const { lane } = ticket;
     if (this.sender.inFlight >= this.settings.inFlightMax) return false;
-    if (lane.cost === 0 || !(lane.isBulk || this.isOverloaded)) return true;
-    if (lane.isBulk && this.sender.isCrowded) return false;
-    if (lane.isBulk && lane.reads >= ticket.sizes.readsMax(this.#size.roundTripMs, steadyMs)) return false;
-    const sharers = lane.isUrgent ? 1 : this.waiting.lanes.size + +(lane.waiting === 0);
-    return lane.cost + ticket.expectedBytes <= Math.max(LANE_BYTES_MIN, this.#size.bytes / sharers);
+    return !(lane.isBulk && lane.cost > 0 && this.sender.isCrowded) && lane.hasRoomFor(ticket, steadyMs);
   }
 
   /** Behind the last response of a read, or the last call of a tick. */
@@ -358,19 +328,21 @@ export class Window {
     const nowMs = this.deadlines.now();
     const steadyMs = this.deadlines.steady.at(nowMs);
     for (const lane of [...this.waiting.lanes]) {
-      if (!lane.isBulk) this.#noteTrouble(CALM_SHARE * (lane.first?.deadlineMs ?? 0), steadyMs);
       for (let ticket = lane.first; ticket !== undefined; ticket = lane.first) {
-        if (this.#isTooLong(lane) || (lane.hasWaitedOut(ticket, nowMs) && this.#isSound)) this.#shed(ticket, nowMs);
+        if (lane.hasWaitedOut(ticket, nowMs) && this.#isSound) this.#shed(ticket, nowMs);
+        else if (this.#hasLearnedSize(ticket)) this.#move(ticket, this.#laneOf(ticket));
         else if (this.#hasRoom(ticket, steadyMs)) this.#send(ticket, nowMs);
         else break;
       }
     }
+    if (this.waiting.singles === 0) cancelFlushAtExit(this.#exit);
   };
 
-  /** Bulk calls bound their own memory. */
-  #isTooLong({ isBulk, waiting, waitingBytes, first }: Lane): boolean {
-    if (isBulk || waiting === 1 || first?.bulk !== undefined) return false;
-    return waiting > this.settings.inFlightMax || waitingBytes > this.settings.unsentBytesMax;
+  /** Reads of another unknown size must not wait behind it. */
+  #hasLearnedSize(ticket: Ticket<Lane>): boolean {
+    const isLearned = sizeOfLane(ticket.lane.id) === Size.UNKNOWN && ticket.laneId !== ticket.lane.id;
+    if (isLearned) this.#sendSoon();
+    return isLearned;
   }
 
   #send(ticket: Ticket<Lane>, nowMs: number): void {
@@ -378,7 +350,7 @@ export class Window {
     this.renew(call);
     const msLeft = this.deadlines.msLeft(call.deadlineAt, nowMs);
     if (msLeft <= 0) this.#failLate(ticket, nowMs);
-    else if (this.isOverloaded && !bulk && !isUrgent && msLeft < lane.neededMs(nowMs)) this.#shed(ticket, nowMs);
+    else if (!bulk && !isUrgent && msLeft < lane.neededMs(ticket, nowMs)) this.#shed(ticket, nowMs);
     else {
       this.waiting.remove(ticket);
       if (call.isSettled) return;
@@ -407,7 +379,7 @@ export class Window {
       this.#shed(ticket, nowMs);
       return;
     }
-    if (lane.progressAt > ticket.sinceMs && this.#isSound) lane.noteShed(nowMs);
+    if (lane.progressAt > ticket.sinceMs && this.#isSound) this.#noteShed(lane, nowMs);
     this.#lateError ??= new HengeError('DEADLINE', 'the deadline passed behind other requests; this one was not sent');
     this.waiting.remove(ticket);
     const error = this.#isSound ? this.#lateError : deadlineError(call, true, this.sender.lostBy);
@@ -418,12 +390,13 @@ export class Window {
   #shed(ticket: Ticket<Lane>, nowMs: number): void {
     const { call, bulk, lane } = ticket;
     this.waiting.remove(ticket);
-    if (bulk === undefined) {
-      lane.noteShed(nowMs);
-      // Shedding empties the line, which is no sign of calm.
-      this.#noteTrouble(CALM_MS_MAX, this.deadlines.steady.at(nowMs));
-    }
+    if (bulk === undefined) this.#noteShed(lane, nowMs);
     this.#shedError ??= shedError();
     call.fail(this.#shedError);
+  }
+
+  #noteShed(lane: Lane, nowMs: number): void {
+    lane.noteShed(nowMs);
+    this.isOverloaded ||= lane.isCongested(nowMs);
   }
 }

@@ -13,23 +13,7 @@ export interface KnownRegression {
   readonly codes: readonly string[];
 }
 
-export const KNOWN_REGRESSIONS: readonly KnownRegression[] = [
-  {
-    what: "a leader that stops reading from a slowed writer also stalls that client's reads and deletes",
-    release: 'd5038ba3',
-    condition: 'job-outruns-replica',
-    callers: ['the client of job'],
-    // The client takes such a leader for silent, and ends the connection.
-    codes: ['DEADLINE', 'UNREACHABLE', 'CONNECTION_LOST'],
-  },
-  {
-    what: "a leader that stops reading from a forwarder stalls the calls of all the forwarder's clients",
-    release: 'd5038ba3',
-    condition: 'job-during-join',
-    callers: ['the client of forwarded-job', 'a forwarded client', 'a Redis client'],
-    codes: ['DEADLINE', 'UNREACHABLE', 'CONNECTION_LOST'],
-  },
-];
+export const KNOWN_REGRESSIONS: readonly KnownRegression[] = [];
 
 export const explains = ({ callers, codes }: KnownRegression, { measure, today, released }: Excess): boolean =>
   measure === 'failures' &&
