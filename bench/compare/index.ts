@@ -14,6 +14,7 @@ import type { Context } from '../suite.js';
 import { APP_PARTS } from './apps/index.js';
 import { HENGE, INSTALL, isOutdated, NEWEST, PEERS, type Program, provideProgram, TWIN } from './contenders/index.js';
 import { goodputPart } from './goodput/index.js';
+import { processorPart } from './goodput/processor.js';
 import { brokenGuarantees } from './guarantees.js';
 import { runLimited } from './limit.js';
 import type { CompareContext, Part, PartResult } from './part.js';
@@ -21,7 +22,14 @@ import { FIXED_PARTS, TIMED_PARTS } from './parts/index.js';
 import { Progress, type Screen } from './progress.js';
 import { SPEED_PARTS } from './speed/index.js';
 
-export const ALL_PARTS: readonly Part[] = [...APP_PARTS, ...FIXED_PARTS, goodputPart, ...SPEED_PARTS, ...TIMED_PARTS];
+export const ALL_PARTS: readonly Part[] = [
+  ...APP_PARTS,
+  ...FIXED_PARTS,
+  goodputPart,
+  processorPart,
+  ...SPEED_PARTS,
+  ...TIMED_PARTS,
+];
 /** `henge` is Henge's twin. */
 export const OPPONENTS = [...PEERS, 'henge'] as const;
 
@@ -33,6 +41,7 @@ export const LONG_PARTS: readonly string[] = [
   'slow',
   'join-large',
   'goodput',
+  'processor',
   'connections',
 ];
 

@@ -16,6 +16,7 @@ import { fill } from '../../bench/load/native.js';
 import { compiledScript } from '../../bench/paths.js';
 import type { SuiteReport } from '../../bench/suite-report.js';
 import { TestAuthority } from '../../rig/certificates.js';
+import { obstacleToQuotas } from '../../rig/cpu-quota.js';
 import { obstacleToShaping } from '../../rig/network/index.js';
 import { descendants } from '../../rig/process.js';
 import { readReport } from '../../src/bench/report/index.js';
@@ -161,7 +162,9 @@ describe('the compiled harness', () => {
   });
 
   test.concurrent('gives cases for all other parts of a comparison', { timeout: 2 * RUN_MS_MAX }, async () => {
-    const others = ALL_PARTS.filter((part) => ![...SPEED, 'goodput'].includes(part.name) && !APP_PARTS.includes(part));
+    const others = ALL_PARTS.filter(
+      (part) => ![...SPEED, 'goodput', 'processor'].includes(part.name) && !APP_PARTS.includes(part),
+    );
     const { report } = await compare(others.map(({ name }) => name));
 
     const ids = ['kill/failedReads', 'join/duration', 'join/p99', 'sessions/memory', 'connections/rate', 'http/rate'];
@@ -195,6 +198,17 @@ describe('the compiled harness', () => {
       const cases = report.cases.filter(({ id }) => steps.includes(id));
       expect(sides.filter((side) => cases.some(({ rounds }) => rounds[side]?.some(Boolean)))).toEqual(sides);
     }
+  });
+
+  test('measures goodput on full processors', { timeout: 2 * RUN_MS_MAX }, async ({ skip }) => {
+    const obstacle = obstacleToQuotas();
+    skip(obstacle !== undefined, obstacle);
+
+    const { report } = await compare(['processor']);
+
+    const ids = ['reads', 'writes'].flatMap((kind) => [2, 5].map((times) => `processor/${kind}/${times}x`));
+    expect(report.cases.map(({ id }) => id)).toEqual(ids);
+    expect(report.cases.some(({ rounds }) => rounds['henge/3x2']?.some(Boolean))).toBe(true);
   });
 
   const CALLS = ['get', 'hit', 'miss', 'taggedHit', 'taggedMiss', 'list'];

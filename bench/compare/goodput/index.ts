@@ -1,7 +1,7 @@
 /**
  * Goodput against offered load: how much of a cluster's capacity reaches callers in time when they ask for more. Narrow
  * links set the capacity, so it is the same for every product and on every computer. Each cluster has three
- * machines of its own, and all run at once. It does not measure a full processor.
+ * machines of its own, and all run at once. processor.ts measures full processors.
  */
 import { bothWays, type Host, Network, obstacleToShaping } from '../../../rig/network/index.js';
 import { type Contender, median } from '../../../src/bench/report/index.js';
@@ -12,9 +12,10 @@ import { accessOf, contenderOf, type Program, type Servers, startServers } from 
 import { type CompareContext, type Part, within } from '../part.js';
 import { casesOf, type Figure } from '../parts/contest.js';
 import { SHAPE } from '../parts/timelines.js';
-import { APPS, fillKeys, type Job, type Kind, type Step, VALUE_BYTES } from './load.js';
+import { APPS, fillKeys, type Job, type Kind, type Step } from './load.js';
 
 const KINDS: readonly Kind[] = ['reads', 'writes'];
+const VALUE_BYTES = 10_000;
 const MULTIPLES = [0.5, 1, 2, 5] as const;
 /** Each direction of each machine. */
 const LINK = { megabitsPerSecond: 5, queueMs: 50, delayMs: 0.5 };
@@ -139,7 +140,7 @@ async function startCluster(context: CompareContext, network: Network, program: 
   const hosts: Host[] = [];
   while (hosts.length < SHAPE.nodes) hosts.push(await network.addHost());
   const servers = await startServers(context, program, { ...SHAPE, hosts });
-  await fillKeys(accessOf(servers, clientOf(program)), sizeOf(context).keys);
+  await fillKeys(accessOf(servers, clientOf(program)), { ...sizeOf(context), valueBytes: VALUE_BYTES });
   for (const host of hosts) await network.shape(bothWays(host), LINK);
   return servers;
 }
@@ -153,7 +154,9 @@ async function offer(
   const job: Job = {
     ...sizeOf(context),
     kind,
-    rates: MULTIPLES.map((multiple) => multiple * capacityOf(kind)),
+    valueBytes: VALUE_BYTES,
+    capacity: capacityOf(kind),
+    multiples: MULTIPLES,
     access: {
       ...accessOf(servers, clientOf(servers.program)),
       options: { deadlineMs: DEADLINE_MS },

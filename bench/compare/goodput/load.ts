@@ -12,9 +12,10 @@ import { longestWaitMs, type Span, timelyPerSecond } from './spans.js';
 
 /** Clients that do not know of each other. */
 export const APPS = 3;
-export const VALUE_BYTES = 10_000;
 const FILL_IN_FLIGHT = 8;
 const FILL_DEADLINE_MS = 10_000;
+/** So many calls keep the nodes busy. They have the deadline of the fill, so that none fails. */
+const CLOSED_IN_FLIGHT = 900;
 /** A timer starts the due calls, which takes less CPU than an exact alarm. */
 const BATCH_MS = 4;
 
@@ -26,8 +27,11 @@ export interface Job {
   /** Absent for Henge. */
   readonly masters: readonly Master[] | undefined;
   readonly keys: number;
-  /** Calls a second in each step. */
-  readonly rates: readonly number[];
+  readonly valueBytes: number;
+  /** Calls a second. Absent: a closed load measures it, in a first and in a last step. */
+  readonly capacity: number | undefined;
+  /** The load of each further step, as a multiple of the capacity. */
+  readonly multiples: readonly number[];
   /** The two parts of a step. */
   readonly settleMs: number;
   readonly countMs: number;
@@ -39,37 +43,48 @@ export interface Step {
   readonly lagMs: number;
 }
 
-const VALUE = randomBytes(VALUE_BYTES);
 const keyAt = (index: number): string => `item:${index}`;
 
-export async function fillKeys(access: Access, keys: number): Promise<void> {
+export async function fillKeys(access: Access, { keys, valueBytes }: Pick<Job, 'keys' | 'valueBytes'>): Promise<void> {
+  const value = randomBytes(valueBytes);
   const driver = await openDriver({ ...access, options: { deadlineMs: FILL_DEADLINE_MS } }, 'bytes');
   const names = Array.from({ length: keys }, (_, index) => keyAt(index));
-  await inLanes(names, FILL_IN_FLIGHT, (key) => driver.set(key, VALUE, 0)).finally(() => driver.close());
+  await inLanes(names, FILL_IN_FLIGHT, (key) => driver.set(key, value, 0)).finally(() => driver.close());
 }
 
-async function rise({ kind, access, masters, keys, rates, settleMs, countMs }: Job): Promise<Step[]> {
-  const apps = await Promise.all(Array.from({ length: APPS }, () => openDriver(access, 'bytes')));
+async function rise(job: Job): Promise<Step[]> {
+  const { kind, access, masters, keys, multiples, settleMs, countMs } = job;
+  const value = randomBytes(job.valueBytes);
+  const open = (its: Access) => Promise.all(Array.from({ length: APPS }, () => openDriver(its, 'bytes')));
+  const apps = await open(access);
+  const patient =
+    job.capacity === undefined ? await open({ ...access, options: { deadlineMs: FILL_DEADLINE_MS } }) : [];
   const probes = kind === 'writes' ? await watchLag(access.seeds, masters) : [];
   const successes: Span[] = [];
   let calls = 0;
-  const operation = async (dueAtMs: number) => {
-    const [app, key] = [apps[calls % APPS] as Driver, keyAt(calls++ % keys)];
-    if (kind === 'writes') await app.set(key, VALUE, 0);
+  const operationOf = (drivers: readonly Driver[]) => async (dueAtMs: number) => {
+    const [app, key] = [drivers[calls % APPS] as Driver, keyAt(calls++ % keys)];
+    if (kind === 'writes') await app.set(key, value, 0);
     else if ((await app.get(key)) === undefined) return 'miss';
     successes.push({ fromMs: dueAtMs, toMs: performance.now() });
     return kind === 'writes' ? 'written' : 'hit';
   };
-  const load = { operation, durationMs: settleMs + countMs, inFlight: Infinity, batchMs: BATCH_MS, drainMs: 0 };
-  const steps: Step[] = [];
-  for (const rate of rates) {
-    const { beganAtMs } = await generate({ ...load, rate });
+  const load = { durationMs: settleMs + countMs, batchMs: BATCH_MS };
+  /** Without a rate the load is closed. */
+  const step = async (rate?: number): Promise<Step> => {
+    const { beganAtMs } = await generate(
+      rate === undefined
+        ? { ...load, operation: operationOf(patient), inFlight: CLOSED_IN_FLIGHT }
+        : { ...load, operation: operationOf(apps), inFlight: Infinity, rate, drainMs: 0 },
+    );
     const counted = { fromMs: beganAtMs + settleMs, toMs: beganAtMs + load.durationMs };
-    steps.push({
-      timelyPerSecond: timelyPerSecond(successes, counted, DEADLINE_MS),
-      lagMs: longestWaitMs(probes, counted),
-    });
-  }
+    const deadlineMs = rate === undefined ? Infinity : DEADLINE_MS;
+    return { timelyPerSecond: timelyPerSecond(successes, counted, deadlineMs), lagMs: longestWaitMs(probes, counted) };
+  };
+  const steps = job.capacity === undefined ? [await step()] : [];
+  const capacity = job.capacity ?? (steps[0] as Step).timelyPerSecond;
+  for (const multiple of multiples) steps.push(await step(multiple * capacity));
+  if (job.capacity === undefined) steps.push(await step());
   return steps;
 }
 
