@@ -72,9 +72,10 @@ export class Chunks {
 
   /** Undefined if the chunk is missing. @throws HengeError CORRUPT_VALUE if it has another size than the head says */
   async get(job: Job, head: Head, index: number): Promise<Buffer | undefined> {
-    const reading = this.#reads.run(() =>
-      this.#read(job, chunkKeyOf(job.key, head, index), 0, this.#bulkOf('read', job)),
-    );
+    const bulk = this.#bulkOf('read', job);
+    // Reads of an unknown size would wait in another lane, and later chunks would pass them.
+    if (bulk.sizes?.meanBytes === 0) bulk.sizes.meanBytes = head.chunkBytes;
+    const reading = this.#reads.run(() => this.#read(job, chunkKeyOf(job.key, head, index), 0, bulk));
     this.#headsBeingRead.set(reading, head.id);
     const frame = await reading.finally(() => this.#headsBeingRead.delete(reading));
     const bytes = Math.min(head.chunkBytes, head.bytes - index * head.chunkBytes);
