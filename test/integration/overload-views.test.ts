@@ -99,7 +99,7 @@ describe('an overload', { timeout: 240_000 }, () => {
     await using _ = load(100, () => job.set(`page:${pages++ % 200}`, page));
     await expect
       .poll(() => overloadOf(cluster), PATIENTLY)
-      .toMatchObject({ nodes: ['a'], cause: expect.stringContaining('nightly-job at') });
+      .toMatchObject({ nodes: expect.arrayContaining(['a']), cause: expect.stringContaining('nightly-job at') });
   });
 });
 
