@@ -14,7 +14,7 @@ import { longestWaitMs, type Span, timelyPerSecond } from './spans.js';
 export const APPS = 3;
 const FILL_IN_FLIGHT = 8;
 const FILL_DEADLINE_MS = 10_000;
-/** So many calls keep the nodes busy. They have the deadline of the fill, so that none fails. */
+/** Calls in flight in the closed load. They have the deadline of the fill, so that none fails. */
 const CLOSED_IN_FLIGHT = 900;
 /** A timer starts the due calls, which takes less CPU than an exact alarm. */
 const BATCH_MS = 4;

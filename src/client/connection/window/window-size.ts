@@ -126,7 +126,7 @@ export class WindowSize {
     const kept = BEST_RATE_MS / (BEST_RATE_MS + receivedAt - this.#receivedAt);
     this.#bestBytesPerMs = Math.max(this.#bytesPerMs, kept * this.#bestBytesPerMs);
     this.#receivedAt = receivedAt;
-    // So many bytes have added nothing to the latency, which is then that of a distance.
+    // The bytes ahead added no latency, so the latency comes from distance.
     const isFlat = aheadBytes - bytes >= BYTES_MIN && Math.abs(latencyMs - this.#leastMs) <= NEAR_MS / 2;
     this.#leastMs = Math.min(this.#leastMs, latencyMs);
     if (isFlat) this.stallMs = latencyMs;
