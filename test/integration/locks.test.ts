@@ -136,6 +136,26 @@ describe('on a single default node', () => {
     expect(spy).toHaveBeenCalled();
   });
 
+  test('an acquisition whose response is lost has its lock, although others have queued meanwhile', async () => {
+    const [client, other] = await pair();
+    const { issue } = RequestRouter.prototype;
+    let locks = 0;
+    let queued: Promise<string> | undefined;
+    using _spy = vi.spyOn(RequestRouter.prototype, 'issue').mockImplementation(async function (
+      this: RequestRouter,
+      draft,
+    ) {
+      const isFirst = draft.opcode === Opcode.LOCK && locks++ === 0;
+      const result = await issue.call(this, draft);
+      if (!isFirst) return result;
+      queued = other.withLock('queued', () => 'next', { wait: '10s' });
+      await hasWaiters(other, 'queued', 1);
+      throw new HengeError('NOT_ENOUGH_REPLICAS', 'unconfirmed', { maybeApplied: true });
+    });
+    expect(await client.withLock('queued', () => 'held', { ttl: '1h', wait: '5s' })).toBe('held');
+    expect(await queued).toBe('next');
+  });
+
   test('closing a client releases its locks, but that of a callback only when the callback ends', async () => {
     const [holder, other] = await pair();
     await holder.lock('handle', { ttl: '1h' });

@@ -90,8 +90,11 @@ export class Acquisition {
 
   /** Tries to take the lock, whoever queues. If another has it, resolves to the milliseconds until it expires. */
   async take(): Promise<Grant | number> {
-    const grant = await this.#write(undefined);
-    if (grant !== undefined) return grant;
+    return (await this.#write(undefined)) ?? this.reclaim();
+  }
+
+  /** As `take`, but only if a write with an unknown outcome has taken the lock. */
+  async reclaim(): Promise<Grant | number> {
     const found = await this.parts.store.read(this.key);
     if (found === undefined || !this.#isOwn(found.value)) return found?.ttlMs ?? 0;
     return (await this.#write(found.version)) ?? 0;

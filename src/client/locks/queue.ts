@@ -49,6 +49,7 @@ export class Queue {
   #ticket: string | undefined;
   /** The tickets before ours at the last look. */
   #ahead: readonly string[] = [];
+  #isAheadDead = false;
   #isUntidy = false;
   /** By how much the pause after the last look may exceed LOOK_MS. */
   #sleepMs = 0;
@@ -92,6 +93,7 @@ export class Queue {
     this.#isUntidy = queue !== undefined && queue.ttlMs < QUEUE_TTL_MS - TIDY_AFTER_MS;
     const others = this.#ahead.filter((other) => clientOf(other) !== this.clientId);
     const [nearest] = await this.#firstLiving(others.toReversed());
+    this.#isAheadDead = nearest === undefined;
     this.isBehindSleeper = nearest?.isAsleep === true;
     return nearest === undefined ? 0 : others.indexOf(nearest.ticket) + 1;
   }
@@ -119,10 +121,10 @@ export class Queue {
     await this.#remove(tickets.filter((ticket) => !living.has(ticket)));
   }
 
-  /** Gives up the place. `wasServed`: the client got the lock, so the tickets before its own are dead too. */
+  /** Gives up the place. `wasServed`: the client got the lock, and removes the dead tickets before its own. */
   async leave(wasServed: boolean): Promise<void> {
     const own = this.#ticket === undefined ? [] : [this.#ticket];
-    const dead = wasServed ? [...this.#ahead, ...own] : [];
+    const dead = wasServed ? [...(this.#isAheadDead ? this.#ahead : []), ...own] : [];
     this.#ticket = undefined;
     this.#ahead = [];
     await Promise.all([own.length > 0 && this.store.delete(this.#placeOf(this.clientId)), this.#remove(dead)]);

@@ -179,8 +179,12 @@ export class WaitList {
   }
 
   /** It is the turn of others, who may be dead. Resolves to the milliseconds until this list must look again. */
-  async #standBy({ acquisition }: Waiter, maySleep: boolean): Promise<number> {
+  async #standBy(waiter: Waiter, maySleep: boolean): Promise<number | undefined> {
     const { queue } = this.parts;
+    const { acquisition } = waiter;
+    // If the lock is this waiter's, those ahead of it would wait until it expires.
+    const mayHold = acquisition.mayHold && this.#waiters.has(waiter);
+    if (mayHold && (await this.#write(waiter, acquisition.reclaim())) === undefined) return undefined;
     const wasFree = this.#wasFree;
     if (!maySleep && !wasFree && !queue.isBehindSleeper) return LOOK_MS;
     const expiresInMs = await acquisition.peek();
