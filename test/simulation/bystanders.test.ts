@@ -91,6 +91,24 @@ it.each(['a flood', 'a stall'])('the lag after %s ends although a job goes on', 
   expect(leader.workers[0]?.native.readLink(nodes.indexOf(replica) + 1).owedMs).toBeLessThan(3_000);
 });
 
+it.each([2, 100])('a burst that would overflow an idle link of %i ms keeps the bound on lag', async (delayMs) => {
+  const roomy = { memoryBytes: 128 * 2 ** 20, geometry: { regionBytes: 262_144 }, storedBytesMax: 32_768 };
+  using story = await begin({ ...roomy, nodes: 2, linkBytesPerMs: 1_000_000 });
+  const { network, nodes, schedule } = story.world;
+  const [leader, replica] = story.copiesOf(0) as [SimNode, SimNode];
+  Object.assign(network.gate(replica.name, 'in'), { bottleneck: new Bottleneck(schedule, 5_000), partBytes: 9_000 });
+  network.direction(leader.name, replica.name).delayMs = delayMs;
+  const items = Array.from({ length: 1_200 }, (_, at) => [keyInSlot(`new:${at}`, 0), PAGE.repeat(5)] as const);
+  const lagsMs: number[] = [];
+  const look = async (): Promise<void> => {
+    lagsMs.push(leader.workers[0]?.native.readLink(nodes.indexOf(replica) + 1).owedMs ?? Infinity);
+  };
+  await run(story, (cache) => Promise.all([cache.setMany(items), offer(16, 500, look)]));
+  expect(leader.slowedWrites).toBeGreaterThan(0);
+  expect(Math.max(...lagsMs)).toBeLessThan(3_000);
+  expect(lagsMs.at(-1)).toBe(0);
+});
+
 const JOBS: Record<string, (cache: Henge, key: string, options: object) => Promise<unknown>> = {
   reads: (cache, key, options) => cache.get(key, options),
   writes: (cache, key, options) => cache.set(key, PAGE, options),
