@@ -1,5 +1,5 @@
 /**
- * The demonstration's preset of a cluster: the names and ports of `henge dev`, with functions to kill, slow, add and
+ * The demonstration's preset of a cluster: the names and ports of `henge dev`, with functions to end, slow, add and
  * drain nodes. A node that dies is started again after a pause, as a service manager would do.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -34,7 +34,9 @@ export interface DemoCluster {
   readonly dashboard: string;
   /** True when the usual ports were taken and others are used. */
   readonly hasOtherPorts: boolean;
-  /** Kills all processes of the node with SIGKILL. */
+  /** Pauses all processes of the node. Their ports stay open, as if the machine had lost its power. */
+  silenceNode(node: string): Promise<void>;
+  /** Kills all processes of the node with SIGKILL. It is started again after a pause. */
   killNode(node: string): Promise<void>;
   /** Adds this time to every round trip to SLOW_NODE. It needs the option `hasProxy`. */
   delayNode(roundTripMs: number): void;
@@ -81,6 +83,7 @@ export async function startCluster({ memory = MEMORY, portShift = 0, hasProxy = 
     seeds,
     dashboard: `http://${LOOPBACK}:${httpPort}/`,
     hasOtherPorts: dataPort !== DATA_PORT || httpPort !== HTTP_PORT,
+    silenceNode: (node) => cluster.node(node).freeze(),
     killNode: async (node) => cluster.node(node).killAll(),
     delayNode: (roundTripMs) => {
       if (proxy === undefined) throw new Error('the cluster has no proxy');

@@ -1,8 +1,8 @@
 /**
- * Kills a node, and shows what happens until it is back. The events come from the cluster, the waiting times of writes
- * from the traffic.
+ * Silences a node, and shows what happens until it is back. The events come from the cluster, the waiting times of
+ * writes from the traffic.
  *
- *   killed ─▶ an epoch without it ─▶ started again ─▶ returning ─▶ in sync, and in again
+ *   silent ─▶ an epoch without it ─▶ started again ─▶ returning ─▶ in sync, and in again
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { styleText } from 'node:util';
@@ -29,7 +29,7 @@ export interface Scene {
 }
 
 /**
- * Kills all processes of the last node, and reports what happens. When the node is in again, resolves to the longest
+ * Silences the last node, and reports what happens. When the node is in again, resolves to the longest
  * time that a write to its keys took. Throws if the node does not return, or if `stopped` is aborted.
  */
 export async function showFall(scene: Scene, tell: Tell, stopped: AbortSignal): Promise<number> {
@@ -48,8 +48,8 @@ async function fall({ cluster, traffic }: Scene, node: string, stopped: AbortSig
   const slots = ring.nodes[index]?.slots ?? 0;
   traffic.watch((key) => ring.leaders[slotOf(Buffer.from(key))] === index);
   const begin = performance.now();
-  await cluster.killNode(node);
-  tell(styleText('red', '✗'), `${node} killed, all its processes: it led ${percent(slots / SLOTS, 1)} of the keys`);
+  await cluster.silenceNode(node);
+  tell(styleText('red', '✗'), `${node} falls silent: it led ${percent(slots / SLOTS, 1)} of the keys`);
   const { epoch } = await topologyWhere(cluster, stopped, (topology) => stateOf(topology, node) === 'away');
   const others = `epoch ${epoch} after ${duration(performance.now() - begin)}: other nodes lead its keys`;
   await sleep(SETTLE_MS, undefined, { signal: stopped });
@@ -59,6 +59,7 @@ async function fall({ cluster, traffic }: Scene, node: string, stopped: AbortSig
 }
 
 async function comeBack({ cluster }: Scene, node: string, stopped: AbortSignal, tell: Tell): Promise<void> {
+  await cluster.killNode(node);
   await topologyWhere(cluster, stopped, (topology) => stateOf(topology, node) !== 'away');
   const begin = performance.now();
   tell(styleText('yellow', '↻'), `${node} is back with an empty memory, and gets its data from the other nodes`);

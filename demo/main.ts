@@ -1,5 +1,5 @@
 /**
- * The demonstration: three nodes cache real cities from a slow origin. Under load, one node is killed, one turns
+ * The demonstration: three nodes cache real cities from a slow origin. Under load, one node falls silent, one turns
  * slow, one joins, and one leaves.
  *
  *   npm start                 runs it, then leaves the cluster and its dashboard up until Ctrl-C
@@ -19,7 +19,7 @@ import { verify } from './verify.js';
 import { balance, type Story, title } from './view.js';
 
 const SECONDS_DEFAULT = 45;
-/** When the node is killed, as a fraction of the whole time. */
+/** When the node falls silent, as a fraction of the whole time. */
 const KILL_AT = 0.13;
 
 const say = (line: string) => process.stdout.write(`${line}\n`);

@@ -1,6 +1,6 @@
 /**
- * The changes to the cluster while the load runs: a node is killed and comes back, one turns slow and recovers, one
- * joins, and one leaves. Each event is reported in a line, and the writers of `henge verify` run from first to last.
+ * The changes to the cluster while the load runs: a node falls silent and comes back, one turns slow and recovers,
+ * one joins, and one leaves. Each event is reported in a line, and the writers of `henge verify` run throughout.
  */
 import { styleText } from 'node:util';
 import { drawResult } from '../src/cli/verify/draw.js';
@@ -15,7 +15,7 @@ import type { Story } from './view.js';
 
 /**
  * Runs the story and reports its events. Ends early if `stopped` is aborted or a step fails. Calls `done` when the
- * killed node is back.
+ * silent node is back.
  */
 export async function tellStory(scene: Scene, stopped: AbortSignal, done: () => void): Promise<Story> {
   const { show } = scene;

@@ -189,7 +189,7 @@ export function plainLine(frame: Frame): string {
 export interface Story {
   /** Whether the story reached its end. */
   readonly isWhole: boolean;
-  /** Longest write to the keys of the node that was killed. */
+  /** Longest write to the keys of the node that fell silent. */
   readonly longestFallMs: number;
   /** Longest write while one node joined and another one left. */
   readonly longestChangeMs: number;
@@ -216,8 +216,8 @@ export function balance({ frame, verdict, memory, story }: Balance): string[] {
     row('misses', count(tally.misses), 'looked up at the origin'),
     row('joined', count(tally.joined), "shared another visitor's look-up"),
     row('failures', good(tally.failures), tally.lastError),
-    row('writes', count(tally.signatures), `acknowledged; ${count(tally.repeats)} repeated after the kill`),
-    row('longest write', duration(story.longestFallMs), 'to the keys of the node that was killed'),
+    row('writes', count(tally.signatures), `acknowledged; ${count(tally.repeats)} repeated by the app`),
+    row('longest write', duration(story.longestFallMs), 'to the keys of the node that fell silent'),
     row('', duration(story.longestChangeMs), 'while a node joined and another one left'),
     row('degraded', count(tally.degraded), 'reads answered by replicas meanwhile'),
     row('lost or wrong', good(verdict.lost + verdict.wrong), `${count(verdict.right)} values read back and right`),

@@ -42,6 +42,11 @@ napi_value pulse(const Call& call, WorkerBox& box) {
   return late.isAnyLate ? makeRecord(call.env(), "silent", late.silent) : nullptr;
 }
 
+napi_value sendHeartbeat(const Call& call, WorkerBox& box) {
+  box.wake();
+  return heartbeats<&Heartbeats::sendTo>(call, box);
+}
+
 napi_value takeHeartbeatNews(const Call& call, WorkerBox& box) {
   std::unique_lock<EngineLock> hold(box.lock());
   Heartbeats& beats = box.engine().session().heartbeats();
@@ -58,6 +63,7 @@ std::vector<Method> heartbeatMethods() {
       {"beginHeartbeats", locked<heartbeats<&Heartbeats::begin>>},
       {"clockOffsets", locked<heartbeats<&Heartbeats::clockOffsets>>},
       {"readLink", locked<heartbeats<&Heartbeats::read>>},
+      {"sendHeartbeat", locked<sendHeartbeat>},
       // These take the lock themselves: making a result may start a garbage collection.
       {"pulse", unlocked<pulse>},
       {"takeHeartbeatNews", unlocked<takeHeartbeatNews>},

@@ -59,7 +59,8 @@ bool Admission::mayReadCopy(const Operation& operation, OperationResult* result)
 bool Admission::mayWriteOther(const Operation& operation, OperationResult* result) const {
   const Slot& word = view_.slots[operation.slot];
   const auto state = static_cast<SlotState>(word.state);
-  if (!isLed(state) || (word.flags & SlotFlag::GIVEN) != 0) return moved(result, word);
+  if (!isLed(state) || (word.flags & SlotFlag::GIVEN) != 0 || isFromEarlierReign(operation, word))
+    return moved(result, word);
   constexpr uint8_t SHUT = SlotFlag::DEPOSED | SlotFlag::SEALED;
   const bool isReady = state == SlotState::PRIMARY && (word.flags & SHUT) == 0 && !store_.memory().isFenced();
   if (!isReady || isMiscounted(operation)) return refuse(result, protocol::Status::NOT_READY);

@@ -36,8 +36,8 @@ class Admission {
   // Hot path: an ordinary write needs two loads.
   bool mayWrite(const Operation& operation, OperationResult* result) const {
     const Slot& word = view_.slots[operation.slot];
-    const bool isPlain =
-        word.state == static_cast<uint8_t>(SlotState::PRIMARY) && (word.flags | operation.level) == 0;
+    const bool isPlain = word.state == static_cast<uint8_t>(SlotState::PRIMARY) &&
+                         (word.flags | operation.level) == 0 && !isFromEarlierReign(operation, word);
     if (__builtin_expect(isPlain && view_.header->fenceAtMs.load(std::memory_order_relaxed) == 0, 1)) return true;
     return mayWriteOther(operation, result);
   }
@@ -59,6 +59,10 @@ class Admission {
   uint64_t tooFewCopies() const { return tooFewCopies_; }
 
  private:
+  // The write may have been repeated at another leader meanwhile (docs/internals/replication.md, rule 3).
+  static bool isFromEarlierReign(const Operation& operation, const Slot& word) {
+    return operation.sendersEpoch != 0 && operation.sendersEpoch < word.leaderEpoch;
+  }
   bool mayReadOther(const Operation& operation, OperationResult* result) const;
   bool mayReadCopy(const Operation& operation, OperationResult* result) const;
   bool mayWriteOther(const Operation& operation, OperationResult* result) const;

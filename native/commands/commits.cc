@@ -182,6 +182,7 @@ void Commits::draft(const Entry& entry, Change* change) {
     draft.isProtected = change->isProtected;
   }
   draft.isProtected = draft.isProtected && draft.expiresAt != 0;
+  draft.mayBeOutdated = isTouch(*change) || change->isOfMiss;
   change->before = store_.stampDraft(entry, change->place, &draft);
   draft.version = change->verdict.versionFor(draft.version);
 }

@@ -1,9 +1,11 @@
 #include "writes.h"
 
 #include <cassert>
+#include <optional>
 
 #include "../store/protection.h"
 #include "absences.h"
+#include "repeats.h"
 #include "wrappers.h"
 
 namespace henge {
@@ -28,6 +30,14 @@ bool isFill(const Operation& operation, bool isPresent) {
   const bool isRefresh = (operation.encoding & protocol::Encoding::KIND_MASK) == protocol::Encoding::FRESH_UNTIL;
   return operation.opcode == protocol::Opcode::SET && (operation.flags & protocol::RequestFlag::IF_VERSION) != 0 &&
          (!isPresent || isRefresh);
+}
+
+// Whether the write's data may be older than the write. Every fill is local, or is that of a released client.
+bool restsOnOlderData(const Operation& operation, bool isPresent) {
+  using protocol::Opcode;
+  if (operation.opcode != Opcode::SET) return operation.opcode == Opcode::GET || operation.opcode == Opcode::TOUCH;
+  return isConditional(operation) &&
+         ((operation.flags & protocol::RequestFlag::LOCAL) != 0 || isFill(operation, isPresent));
 }
 
 bool hasVersion(const Store& store, const Operation& operation, const Record& record) {
@@ -140,18 +150,24 @@ OperationResult Writes::write(const Operation& operation, uint32_t bytesGuess, b
       if (verdict.kind == Verdict::Kind::REFUSED) return result;
       Entry entry = store_.findLiving(&index, operation);
       const Record record = entry.exists() ? Record(view_, entry.offset()) : Record();
+      std::optional<Repeat> repeat;
+      if (operation.firstTry.earliestMs != 0) repeat.emplace(store_, index, entry, operation);
+      if (repeat && !repeat->mayRun(verdict, &result)) return result;
       if (entry.exists() && needsItem(operation)) store_.countUse(operation, record);
       if (!decide(entry.exists() ? &record : nullptr, &draft, &result)) {
+        const bool isRefusal = result.status != protocol::Status::OUT_OF_MEMORY;
+        if (repeat && isRefusal && !repeat->isRefusalFinal()) return resultWith(protocol::Status::UNPROVEN);
         if (result.status == protocol::Status::NOT_FOUND && !endEvicted(&index, operation, verdict)) {
           bytesGuess = HEAD_BYTES_MAX + TOMBSTONE_KEY_BYTES;
           continue;
         }
-        result.needsCheck = operation.acksNeeded > 0 && !isBlind && result.status != protocol::Status::OUT_OF_MEMORY;
+        result.needsCheck = operation.acksNeeded > 0 && !isBlind && isRefusal;
         if (result.needsCheck) result.version = store_.lastVersion(index, entry, operation);
         store_.shown().show(operation, &result);
         return result;
       }
       if (operation.isProbe && !isFill(operation, entry.exists())) return stopProbe(operation);
+      draft.mayBeOutdated = restsOnOlderData(operation, entry.exists());
       if (!entry.exists()) entry = store_.findRemains(index, operation);
       draft.isProtected = draft.isProtected && draft.expiresAt != 0;
       if (draft.isProtected && !admitProtected(operation, entry, &draft))
@@ -163,6 +179,7 @@ OperationResult Writes::write(const Operation& operation, uint32_t bytesGuess, b
       result.isUncached = verdict.kind == Verdict::Kind::UNCACHED;
       if (result.isUncached) return result;
       if (Log* log = writer_.logFor(draft); log != nullptr) {
+        if (repeat) repeat->noteRun(draft.version);
         noteWrite(store_, links_, operation, draft, before, &written_);
         writer_.store(log, &index, entry, place, draft, sharesFragments);
         store_.shown().show(operation, &result);
@@ -185,6 +202,7 @@ bool Writes::endEvicted(Index* index, const Operation& operation, const Verdict&
   const Entry entry = store_.findRemains(*index, operation);
   Draft draft;
   fillTombstone(&draft, place, store_.cachedNowMs() + MISS_TOMBSTONE_LIFE_MS);
+  draft.mayBeOutdated = true;
   const Version before = store_.stampDraft(entry, place, &draft);
   draft.version = verdict.versionFor(draft.version);
   Log* log = writer_.logFor(draft);

@@ -79,6 +79,7 @@ bool Intake::replacesAnyway(const Item& item, const Entry& entry, const KeyPlace
 // Tells watchers that a leader took a newer version from another node. A tombstone has no key, so the deleted item
 // gives it.
 void Intake::noteArrival(const Item& item, const Entry& entry, uint16_t slot) {
+  store_.noteArrival(slot);
   if (!store_.events().isWatched(item.key) || !copies_.slots.leads(slot)) return;
   const bool isKnown = entry.exists() && Record(view_, entry.offset()).kind() == RecordKind::ITEM;
   if (!item.key.empty()) store_.events().note(protocol::EventKind::WRITTEN, item.key);

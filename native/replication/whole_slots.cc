@@ -209,6 +209,7 @@ std::optional<Applied> WholeSlots::mergeFloor(const Item& floor, const Arrival& 
     return copies_.handOver.hasSay(slot, arrival) ? Applied::SUPERSEDED : Applied::STALE;
   // The floor rises with the first step: older copies of the items dropped so far must stay out if no other follows.
   view_.slots[slot].raiseFloor(floor.version);
+  store_.noteArrival(slot);
   if (*cursor < SEGMENT_END) return std::nullopt;
   view_.versionGhostsOf(segment).forgetSlot(slot, floor.version);
   return Applied::APPLIED;

@@ -303,6 +303,19 @@ constexpr std::array<Traits, 256> makeTraits() {
     row.right = Right::NONE;
   }
   {
+    Traits& row = table[0x0c];
+    row.name = "clock";
+    row.kind = RequestKind::NOOP;
+    row.extrasBytes = 4;
+    row.key = Presence::NEVER;
+    row.value = Presence::NEVER;
+    row.result = Result::NONE;
+    row.change = Change::NONE;
+    row.right = Right::NONE;
+    row.feature = 0x20000;
+    row.needsFeatureIf = 0x100;
+  }
+  {
     Traits& row = table[0x09];
     row.name = "publish";
     row.kind = RequestKind::CHANNEL;

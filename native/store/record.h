@@ -41,6 +41,7 @@ struct Draft {
   uint64_t expiresAt = 0;
   bool isProtected = false;  // needs an expiry
   bool isYoung = false;
+  bool mayBeOutdated = false;  // its stamp says so
   Version version;
 
   bool isBig() const { return keyBytes > UINT8_MAX || firstFragment != 0; }

@@ -8,6 +8,7 @@ namespace henge::protocol {
 constexpr uint32_t CLEAR_MARK_BYTES = 24;
 constexpr uint32_t CLEAR_ROUND_BYTES = 18;
 constexpr uint32_t FIRST_PEER_OPCODE = 64;
+constexpr uint32_t FIRST_TRY_BYTES = 20;
 constexpr uint32_t FOLLOWS = 128;
 constexpr uint32_t FOLLOWS_BYTES = 8;
 constexpr uint32_t GAP_BYTES = 1;
@@ -68,6 +69,7 @@ constexpr uint32_t CONDITIONAL_TOUCH = 4096;
 constexpr uint32_t LOCKS = 8192;
 constexpr uint32_t ORDER = 16384;
 constexpr uint32_t ORIGINS = 65536;
+constexpr uint32_t REPEATS = 131072;
 }  // namespace Feature
 
 namespace Hint {
@@ -138,6 +140,7 @@ enum class Opcode : uint8_t {
   PUBLISH = 0x09,
   LOCK = 0x0a,
   UNLOCK = 0x0b,
+  CLOCK = 0x0c,
   HELLO = 0x20,
   TOPOLOGY = 0x21,
   SUBSCRIBE = 0x22,
@@ -236,6 +239,7 @@ enum class Status : uint8_t {
   UNSUPPORTED = 0x15,
   QUEUED = 0x16,
   OUT_OF_TURN = 0x17,
+  UNPROVEN = 0x18,
 };
 
 namespace UserRole {

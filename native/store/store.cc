@@ -43,6 +43,8 @@ Store::Store(Memory& memory, uint32_t workerIndex)
   side().header().workers.fetch_or(1u << workerIndex);
   reclaimer_.skipSurvey();
   beginTimeSlice();
+  uint64_t none = 0;
+  side().header().arrivals.sinceMs.compare_exchange_strong(none, nowMs_);
 }
 
 Store::~Store() {
@@ -212,7 +214,7 @@ void Store::noteEvent(uint8_t kind, const Record& record) {
 
 // Stamps a version above everything stamped or applied in this segment, and above everything remembered of the key
 // (docs/internals/replication.md, rules 1 and 14).
-Version Store::stamp(Segment* segment, uint16_t slot, uint64_t hash, const Version& before) {
+Version Store::stamp(Segment* segment, uint16_t slot, uint64_t hash, const Version& before, bool mayBeOutdated) {
   const Slot& word = view_.slots[slot];
   uint64_t time = nowMs_ << 16;
   if (time <= segment->clock) time = segment->clock + 1;
@@ -222,6 +224,7 @@ Version Store::stamp(Segment* segment, uint16_t slot, uint64_t hash, const Versi
   if (time <= word.floorTime) time = word.floorTime + 1;
   // These are the marks that findLiving() has just applied, so a write that builds on an item is never above its mark.
   if (time <= clears_.latestTime()) time = clears_.latestTime() + 1;
+  time += (time & 1) ^ uint64_t{mayBeOutdated};
   segment->clock = time;
   return Version{word.epoch, time, view_.nodeNumber};
 }
@@ -229,7 +232,7 @@ Version Store::stamp(Segment* segment, uint16_t slot, uint64_t hash, const Versi
 Version Store::stampDraft(const Entry& entry, const KeyPlace& place, Draft* draft) {
   const Version before = entry.exists() ? Record(view_, entry.offset()).version() : Version();
   draft->isYoung = true;
-  draft->version = stamp(segmentOf(place.slot), place.slot, place.hash, before);
+  draft->version = stamp(segmentOf(place.slot), place.slot, place.hash, before, draft->mayBeOutdated);
   // Versions stay ahead of a clock that was set back, and isOfDelete() must still know a delete.
   if (draft->kind == RecordKind::TOMBSTONE && draft->expiresAt >= nowMs_ + DELETE_LIFE_MS_MIN)
     draft->expiresAt = std::max(draft->expiresAt, (draft->version.time >> 16) + DELETE_LIFE_MS_MIN);

@@ -96,6 +96,8 @@ class Store {
   bool mayHaveEvicted(const Index& index, const Operation& operation) const;
   // Gives a client's write its version and heat. `entry` is the key's record, if any. Returns that one's version.
   Version stampDraft(const Entry& entry, const KeyPlace& place, Draft* draft);
+  // The slot takes a write, or a floor, from another node.
+  void noteArrival(uint16_t slot) { side().header().arrivals.lastMs[slot].store(nowMs_, std::memory_order_relaxed); }
   void countUse(const Operation& operation, const Record& record);
   void noteEvent(uint8_t kind, const Record& record);
   // Notes a client's write in the side memory.
@@ -109,7 +111,7 @@ class Store {
 
  private:
   bool removeIfCleared(Index* index, const Entry& entry, uint16_t slot);
-  Version stamp(Segment* segment, uint16_t slot, uint64_t hash, const Version& before);
+  Version stamp(Segment* segment, uint16_t slot, uint64_t hash, const Version& before, bool mayBeOutdated);
   Heat heatOfNew(uint32_t segment, uint64_t hash);
   void sweep();
   void noteSampled(const Operation& operation, const Draft& draft);

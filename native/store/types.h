@@ -29,6 +29,17 @@ struct Version {
   bool isZero() const { return epoch == 0 && time == 0 && node == 0; }
 };
 
+// Whether the write's data may be older than the write: it is a touch, a fill lease, or a loaded value.
+inline bool mayBeOutdated(const Version& version) { return (version.time & 1) != 0; }
+
+// When a repeat or a late delete was first tried, by this node's store (commands/repeats.h).
+struct FirstTry {
+  uint64_t earliestMs = 0;  // 0: this is the first try
+  uint64_t latestMs = 0;
+  uint32_t clock = 0;
+  bool isLate = false;
+};
+
 enum class Detail : uint8_t { NONE, ENCODING, WRAPPER, VALUE };
 
 // One request for one key, as a protocol's parser yields it. Views point into the caller's input and outlive the call.
@@ -53,6 +64,8 @@ struct Operation {
   // What the result says of the item that was met (commands/wrappers.h). With WRAPPER, an item with tags or chunks
   // refuses a SET with IF_VERSION.
   Detail detail = Detail::NONE;
+  uint32_t sendersEpoch = 0;  // the newest epoch that its connection had named; 0: none
+  FirstTry firstTry;
   Version ifVersion;
   int64_t delta = 0;
   int64_t initial = 0;

@@ -27,6 +27,7 @@ export async function withCluster<T>(
       tls: securityOf(options),
       ...credentialsOf(options),
       name: 'henge-cli',
+      lateDeletes: false,
       connectDeadlineMs: options.deadline,
       deadlineMs: options.deadline,
       ...more,

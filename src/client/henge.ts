@@ -33,6 +33,7 @@ import type { Topology } from './routing/routes.js';
 import { Tags } from './tags/tags.js';
 import { publishLoad } from './telemetry/loads.js';
 import { type CallCounts, CallMeter, type NamespaceCounts } from './telemetry/metrics.js';
+import { type DeleteCounts, LateDeletes } from './writing/late-deletes.js';
 import { Writes } from './writing/writes.js';
 
 /** Events that a client emits. There is no 'error' event: errors reject the calls they belong to. */
@@ -57,6 +58,8 @@ export interface HengeEvents {
   refreshFailed: [key: Key, error: unknown];
   /** Too few copies were there, so only leaders have this invalidation. The client repeats it when more are. */
   unconfirmed: [tags: readonly string[], error: HengeError];
+  /** Deletes of these keys have failed, and the client has given up delivering them. Old values may stay. */
+  undeleted: [keys: readonly Key[], error: HengeError];
 }
 
 const EVENTS: Readonly<Record<keyof HengeEvents, true>> = {
@@ -70,6 +73,7 @@ const EVENTS: Readonly<Record<keyof HengeEvents, true>> = {
   unstored: true,
   refreshFailed: true,
   unconfirmed: true,
+  undeleted: true,
 };
 
 /** Counts and latencies of a client. */
@@ -84,6 +88,8 @@ export interface HengeMetrics {
   readonly locks: LockCounts;
   /** Open subscriptions to channels, and the messages and gaps that subscriptions have got. */
   readonly channels: ChannelCounts;
+  /** Deletes that have failed: those that the client has yet to deliver, and how others have ended. */
+  readonly lateDeletes: DeleteCounts;
   /** Nodes that the client is connected to. */
   readonly connections: number;
   /** Calls that have ended since metrics() was first called. */
@@ -142,7 +148,11 @@ function assemble(
   const tags = new Tags(router, near, (names, error) => emit('unconfirmed', names, appError(error)));
   const counts = new ReadCounts(router);
   const resolver = new ValueResolver(router, tags, large, classes, counts);
-  const queues: KeyQueues = new KeyQueues(router, compressor, new Writes({ router, large, resolver }), unsentBytesMax);
+  const writes = new Writes({ router, large, resolver });
+  const queues: KeyQueues = new KeyQueues(router, compressor, writes, unsentBytesMax);
+  const lateDeletes = new LateDeletes({ router, queues, writes, near }, settings.lateDeletes, (keys, error) =>
+    emit('undeleted', keys.map(appKey), appError(error)),
+  );
   const locks = new Locks(router, settings);
   const cluster = { router, settings, random: router.random };
   const channels: Channels = new Channels(
@@ -150,7 +160,7 @@ function assemble(
     settings,
     makeCarrier ?? ((topics) => networkCarrier(cluster, topics)),
   );
-  const parts = { settings, channels, router, large, queues, near, tags, resolver, counts, locks };
+  const parts = { settings, channels, router, large, queues, near, tags, resolver, counts, locks, lateDeletes };
   const flights = new Flights(parts, {
     unstored: (key, error) => emit('unstored', appKey(key), appError(error)),
     refreshFailed: (key, error) => emit('refreshFailed', appKey(key), appError(error)),
@@ -267,12 +277,13 @@ export class Henge extends Keyspace implements AsyncDisposable {
     if (this.#closing !== undefined) this.#meter.stop();
     const connections = this.#router.connections;
     const near = { hits: 0, misses: 0, ...this.#parts.near?.counts };
-    const { locks, channels } = this.#parts;
+    const { locks, channels, lateDeletes } = this.#parts;
     return {
       ...this.#counts,
       near,
       locks: locks.counts,
       channels: channels.counts,
+      lateDeletes: lateDeletes.counts,
       connections,
       calls: this.#meter.calls,
       namespaces: this.#meter.namespaces,
@@ -314,7 +325,12 @@ export class Henge extends Keyspace implements AsyncDisposable {
    * @throws HengeError INVALID_ARGUMENT
    */
   async health(options: Pick<CallOptions, 'deadlineMs'> = {}): Promise<Health> {
-    return checkHealth(this.#router, deadlineOf(options, this.#settings.deadlineMs, { deadlineMs: true }));
+    const health = await checkHealth(
+      this.#router,
+      deadlineOf(options, this.#settings.deadlineMs, { deadlineMs: true }),
+    );
+    const { waiting } = this.#parts.lateDeletes.counts;
+    return waiting === 0 ? health : { ...health, lateDeletes: waiting };
   }
 
   /** Asks a node for its statistics (docs/internals/protocol.md). */
@@ -339,8 +355,8 @@ export class Henge extends Keyspace implements AsyncDisposable {
   }
 
   /**
-   * Releases locks and closes all connections. Open calls get a second to finish; later calls fail with CLOSED. A
-   * callback of `withLock` that runs on keeps its lock until it ends.
+   * Releases locks and closes all connections. Open calls and late deletes get a second to finish; later calls fail
+   * with CLOSED. A callback of `withLock` that runs on keeps its lock until it ends.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -353,17 +369,19 @@ export class Henge extends Keyspace implements AsyncDisposable {
   }
 
   async #close(): Promise<void> {
-    const { router, queues, large, flights, tags, locks, channels } = this.#parts;
+    const { router, queues, large, flights, tags, locks, channels, lateDeletes } = this.#parts;
     const openCalls = (): number =>
       router.awaited +
       queues.open +
       large.waiting +
       flights.count +
       tags.invalidations.count +
+      lateDeletes.counts.waiting +
       locks.open +
       channels.carrier.awaited;
     router.isClosing = true;
     locks.close();
+    lateDeletes.deliver();
     const endAt = performance.now() + CLOSE_MS_MAX;
     while (openCalls() > 0 && performance.now() < endAt) {
       await new Promise((resolve) => setTimeout(resolve, CLOSE_STEP_MS));
@@ -371,6 +389,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
     // Responses may have arrived while this process was blocked.
     if (openCalls() > 0) await new Promise<void>(afterReading);
     tags.invalidations.close();
+    lateDeletes.close();
     channels.close();
     router.watches.close();
     locks.afterCallbacks(() => router.close());

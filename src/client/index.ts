@@ -70,3 +70,4 @@ export type { HengeCommand } from './telemetry/commands.js';
 export type { HengeLoad } from './telemetry/loads.js';
 export type { CallCounts, NamespaceCounts } from './telemetry/metrics.js';
 export type { KeyEvent } from './watch/watch.js';
+export type { DeleteCounts, LateDeleteOptions } from './writing/late-deletes.js';

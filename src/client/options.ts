@@ -12,6 +12,7 @@ import { type LargeOptions, largeSettingsOf } from './large/settings.js';
 import { type LoadingOptions, loadingSettingsOf } from './loading/options.js';
 import { type NearOptions, parseNear } from './near/options.js';
 import { type RoutingOptions, routingSettingsOf } from './routing/options.js';
+import { type LateDeleteOptions, parseLateDeletes } from './writing/late-deletes.js';
 
 /** Options of `new Henge` and `Henge.connect`. Each has a default. */
 export interface ConnectOptions
@@ -22,6 +23,7 @@ export interface ConnectOptions
     CompressionOptions,
     LargeOptions,
     LoadingOptions,
+    LateDeleteOptions,
     NearOptions {}
 
 /** ConnectOptions with every default filled in. */
@@ -57,6 +59,7 @@ const NAMES: Readonly<Record<keyof ConnectOptions, true>> = {
   near: true,
   hotKeys: true,
   waitUntil: true,
+  lateDeletes: true,
 };
 
 /** Checks a client's options. @throws HengeError INVALID_ARGUMENT */
@@ -72,6 +75,7 @@ export function settingsOf(options: ConnectOptions) {
     ...loadingSettingsOf(options),
     compression: parseCompression(options.compression),
     large: largeSettingsOf(options.largeValues),
+    lateDeletes: parseLateDeletes(options.lateDeletes),
     near: parseNear(options, connection.hashTags),
   };
 }

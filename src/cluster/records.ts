@@ -258,6 +258,8 @@ export const AliveRecord = z.object({
   vitals: Vitals.exactOptional(),
   /** Number of suspicions that it has responded to. Missing: it responds to none, so its lease is never ended early. */
   rebuttals: z.int().exactOptional(),
+  /** After so much silence it may be suspected. Missing: only a refused connection counts against it. */
+  suspectAfterMs: z.int().exactOptional(),
   /** What its release can do beyond the first ones. The coordinator uses a feature only if all members name it. */
   features: z.array(z.string()).readonly().exactOptional(),
   /** It runs enough requests for swaps of leaders to matter (load/rounds.ts). */

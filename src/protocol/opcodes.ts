@@ -43,7 +43,7 @@ export const ENUMS = {
   Presence: ['NEVER', 'MAYBE', 'ALWAYS'],
   /** What a signed-in user needs. READ and WRITE include a prefix that covers the key. */
   Right: ['FORBIDDEN', 'NONE', 'READ', 'WRITE'],
-  /** A change of a KEY is never resent once it may have run. A change of a PREFIX is idempotent. */
+  /** A change of a KEY that may have run is resent only with its first try. A change of a PREFIX is idempotent. */
   Change: ['NONE', 'KEY', 'PREFIX'],
   /** The value of an OK response to an OPERATION. */
   Result: ['NONE', 'ITEM', 'NUMBER', 'LENGTH'],
@@ -300,6 +300,7 @@ export const OPCODES = {
   },
 
   NOOP: plain('NOOP', 0, 'NEVER', 'NEVER', 'NONE', 0),
+  CLOCK: plain('NOOP', 4, 'NEVER', 'NEVER', 'NONE', Feature.REPEATS),
   PUBLISH: plain('CHANNEL', 0, 'ALWAYS', 'MAYBE', 'WRITE', Feature.CHANNELS),
   LISTEN: plain('CHANNEL', 1, 'MAYBE', 'NEVER', 'READ', Feature.CHANNELS),
   UNLISTEN: plain('CHANNEL', 1, 'MAYBE', 'NEVER', 'NONE', Feature.CHANNELS),

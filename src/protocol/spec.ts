@@ -48,6 +48,8 @@ export const Feature = {
   TOPOLOGY_DELTAS: 0x8000,
   /** Between nodes: the high 16 bits of a forwarded request's id tell the forwarder's clients apart. */
   ORIGINS: 0x10000,
+  /** The opcode CLOCK, writes whose extras end with their first try, and the status UNPROVEN. */
+  REPEATS: 0x20000,
 } as const;
 /** First four bytes of a hello's extras: 'HNGE'. A peer that is not Henge is recognised by the first frame. */
 export const PROTOCOL_MAGIC = 0x45474e48;
@@ -58,6 +60,12 @@ export const RESPONSE_HEADER_BYTES = 12;
 /** Added to the opcode of a write that ends with u32 hash of a valid wrapper, u32 id of the request that it follows. */
 export const FOLLOWS = 0x80;
 export const FOLLOWS_BYTES = 8;
+
+/**
+ * May end the extras of a write: u64 earliest time of its first try, u32 milliseconds to the latest, u32 name of that
+ * clock, u8 1 for a late delete, u8 x 3 zero. It differs from the size of a version, so a node can tell them apart.
+ */
+export const FIRST_TRY_BYTES = 20;
 
 /** Opcodes from here on are for nodes among themselves, and travel on authenticated connections only. */
 export const FIRST_PEER_OPCODE = 0x40;
@@ -76,6 +84,7 @@ export const Opcode = {
   PUBLISH: 0x09,
   LOCK: 0x0a,
   UNLOCK: 0x0b,
+  CLOCK: 0x0c,
 
   HELLO: 0x20,
   TOPOLOGY: 0x21,
@@ -274,6 +283,8 @@ export const Status = {
   QUEUED: 0x16,
   /** The write did not run, because the request that it follows is unfinished. */
   OUT_OF_TURN: 0x17,
+  /** A repeat did not run, because it might count twice or undo a later write. */
+  UNPROVEN: 0x18,
 } as const;
 export type Status = (typeof Status)[keyof typeof Status];
 

@@ -48,6 +48,8 @@ export interface NativeHeartbeats {
    * links to this worker are closed. Undefined: no response is late. `silent`: peers whose links are to be hung up.
    */
   pulse(): { readonly silent: readonly number[] } | undefined;
+  /** Sends one at once, unless the peer owes a response to one. */
+  sendHeartbeat(nodeNumber: number): void;
   takeHeartbeatNews(): HeartbeatNews | undefined;
   /** How far the machines' clocks are ahead of this one's, for the peers that have responded on their present links. */
   clockOffsets(): { readonly nodeNumber: number; readonly aheadMs: number }[];

@@ -21,7 +21,7 @@ it(
     const [status] = (await once(child, 'close')) as [number | null];
 
     const figure = (label: string) => new RegExp(`^ +${label} +([\\d,.]+)`, 'm').exec(text)?.[1]?.replaceAll(',', '');
-    expect(text).toMatch(/node-3 killed, all its processes/);
+    expect(text).toMatch(/node-3 falls silent: it led/);
     expect(text).toMatch(/epoch 2 after .*: other nodes lead its keys; writes to them waited [\d.]+ m?s at most/);
     expect(text).toMatch(/node-3 has caught up after .*, and leads its keys again/);
     expect(text).toMatch(/node-2 turns slow[\s\S]*node-2 is demoted after [\s\S]*node-2 leads its keys again/);

@@ -70,7 +70,8 @@ describe.for(Object.entries(WRITES))('a read behind %s', ([, write]) => {
   });
 
   it.for([0, 50])('is served beside a silent node, if iterations of the event loop take %i ms', async (ms) => {
-    using story = await storyWith({}, 1);
+    // After a failover the cluster is sound, and the read waits.
+    using story = await storyWith({ suspectAfterMs: Infinity }, 1);
     story.world.nodes[1]?.pause();
     await story.call((cache) => cache.getMany(KEYS));
     if (ms > 0) slowDown(story, ms);

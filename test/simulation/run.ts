@@ -390,6 +390,7 @@ async function converges(world: World, workload: Work): Promise<boolean> {
 
 export function whyNotSettled(world: World, workload: Pick<Work, 'open'>): string | undefined {
   if (workload.open > 0) return `${workload.open} calls are open`;
+  if (world.clients.some(({ lateDeletes }) => lateDeletes > 0)) return 'a failed delete is not delivered';
   return whyNotWhole(world) ?? checkQuotas(world)[0] ?? checkPlacement(world)[0];
 }
 

@@ -62,6 +62,11 @@ export class Story implements Disposable {
     );
   }
 
+  /** A further client, whose calls the test makes itself. */
+  newClient(name: string): SimClient {
+    return new SimClient(this.world, name, this.world.random.fork(), DEADLINE_MS, undefined, {});
+  }
+
   /** `result` is the error if the call fails. */
   async call<T>(request: (cache: Henge) => Promise<T>): Promise<{ result: T | HengeError; tookMs: number }> {
     const { schedule, random } = this.world;

@@ -123,6 +123,11 @@ size_t encodeScan(char* out, uint32_t id, uint64_t next, size_t keysBytes) {
   return finish(out, {id}, CURSOR_BYTES, keys + keysBytes);
 }
 
+size_t encodeClock(char* out, uint32_t id, uint64_t nowMs, uint32_t name) {
+  const char* end = store(store(out + protocol::RESPONSE_HEADER_BYTES, nowMs), name);
+  return finish(out, {id}, sizeof nowMs + sizeof name, end);
+}
+
 size_t encodeClear(char* out, uint32_t id, const ClearStep& step) {
   char* const extras = out + protocol::RESPONSE_HEADER_BYTES;
   char* end = store(extras, step.next);

@@ -44,6 +44,8 @@ size_t encodeRecords(char* out, uint32_t id, protocol::Status status, std::strin
 inline char* keysPlace(char* out) { return out + SCAN_OVERHEAD_BYTES; }
 size_t encodeScan(char* out, uint32_t id, uint64_t next, size_t keysBytes);
 
+size_t encodeClock(char* out, uint32_t id, uint64_t nowMs, uint32_t name);
+
 size_t encodeClear(char* out, uint32_t id, const ClearStep& step);
 
 }  // namespace henge

@@ -83,7 +83,9 @@ bool fits(const FrameHeader& header, const Traits& shape, Sentence* sentence) {
   // Whether a REPLICATE has a version depends on its kind, which is in the extras (item_record.h).
   if (shape.kind == Kind::REPLICATE) hasVersion = header.extrasBytes > shape.extrasBytes;
   const size_t extrasBytes = shape.extrasBytes + (hasVersion ? protocol::VERSION_BYTES : 0);
-  if (header.extrasBytes != extrasBytes) {
+  const bool hasFirstTry =
+      shape.change == protocol::Change::KEY && header.extrasBytes == extrasBytes + protocol::FIRST_TRY_BYTES;
+  if (header.extrasBytes != extrasBytes && !hasFirstTry) {
     return refuse(sentence, "Opcode 0x%02x with flags 0x%02x has %zu bytes of extras, not %u", header.opcode,
                   header.flags, extrasBytes, header.extrasBytes);
   }
@@ -183,6 +185,18 @@ bool readExtras(const char* extras, Operation* operation, Sentence* sentence) {
                 static_cast<unsigned long long>(operation->ttlMs));
 }
 
+bool readFirstTry(std::string_view extras, Operation* operation, Sentence* sentence) {
+  const bool hasVersion = (operation->flags & Flag::IF_VERSION) != 0;
+  extras.remove_prefix(traitsOf(operation->opcode).extrasBytes + (hasVersion ? protocol::VERSION_BYTES : 0));
+  if (extras.empty()) return true;
+  const auto earliestMs = load<uint64_t>(extras.data());
+  operation->firstTry = {earliestMs, earliestMs + load<uint32_t>(&extras[8]), load<uint32_t>(&extras[12]),
+                         extras[16] != 0};
+  const bool isPlainDelete = operation->opcode == Opcode::DELETE && !isConditional(*operation);
+  if (operation->firstTry.isLate && !isPlainDelete) return refuse(sentence, "Only a plain DELETE may be late");
+  return earliestMs != 0 || refuse(sentence, "The time of a first try is never 0");
+}
+
 bool readWalk(const char* extras, Opcode opcode, Request* request, Sentence* sentence) {
   request->cursor = load<uint64_t>(extras);
   switch (static_cast<protocol::WalkOpcode>(opcode)) {
@@ -244,11 +258,14 @@ bool parse(std::string_view bytes, const Gate& gate, Request* request, Operation
   operation->flags = header.flags & shape.flags;
   operation->encoding = header.encoding;
   operation->ttlMs = 0;
+  operation->firstTry.earliestMs = 0;
+  operation->sendersEpoch = gate.epoch;
   operation->key = {extras + header.extrasBytes, header.keyBytes};
   operation->value = bytes.substr(header.valueAt(), header.frameBytes() - header.partsBytes());
 
   bool isValid = true;
   if (shape.kind == Kind::OPERATION) isValid = readExtras(extras, operation, sentence);
+  if (isValid && shape.change == protocol::Change::KEY) isValid = readFirstTry(request->extras, operation, sentence);
   if (shape.kind == Kind::WALK) isValid = readWalk(extras, operation->opcode, request, sentence);
   if (shape.kind == Kind::CHANNEL && shape.extrasBytes > 0 && load<uint8_t>(extras) > protocol::ListenKind::PREFIX)
     isValid = refuse(sentence, "A subscription is to a channel (0) or a prefix (1), not %u", load<uint8_t>(extras));

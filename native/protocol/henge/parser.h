@@ -26,6 +26,7 @@ struct Gate {
   bool isPeer = false;  // it may use opcodes from FIRST_PEER_OPCODE up
   size_t frameBytesMax = 0;
   bool isForwarder = false;  // it may send TASKS
+  uint32_t epoch = 0;        // the newest that a client has named in CLOCK
 };
 
 struct Request {

@@ -196,7 +196,7 @@ struct Connection {
   // Whether requests that it has sent are still to be run or lack a response.
   bool isOwedResponses() const {
     const bool isForwarded = forwarding.isOn && (forwarding.requests > 0 || !outbox.isEmpty());
-    const bool isWaitingToRun = isDue || isHeld || isPaused() || (deferred != nullptr && takesBytes());
+    const bool isWaitingToRun = isDue || isWaiting() || isPaused() || (deferred != nullptr && takesBytes());
     return isWaitingToRun || isForwarded || (redis != nullptr && !redis->isIdle());
   }
   bool mayRun() const { return state != State::WAITING && state != State::BROKEN; }

@@ -50,6 +50,7 @@ inline bool haltsFollower(protocol::Opcode opcode, const WriteResponse& response
     case Status::IN_DOUBT:
     case Status::UNSUPPORTED:
     case Status::OUT_OF_TURN:
+    case Status::UNPROVEN:
       return true;
     default:
       break;

@@ -181,11 +181,20 @@ void Engine::receive(int32_t number, std::string_view bytes) {
     admitRedis(*connection);
   // One round may bring requests for large values from thousands of clients. Only settle() can make room for them.
   const bool hasRoom = !isOverBudget() || connection->isOfNode() || connection->isStranger();
-  const bool mustQueue = connection->isDue || (connection->redis != nullptr && wasRedisRoundFull_);
+  const bool mustQueue =
+      awaitsWaking(*connection) || connection->isDue || (connection->redis != nullptr && wasRedisRoundFull_);
   if (!mustQueue && hasRoom && mayRunNow(*connection)) return run(*connection, bytes);
   session_.hold(number, bytes);
   runLater(*connection);
   watch(*connection);
+}
+
+// Such a connection waits like one for an epoch that is installed already, so any release ends its wait.
+bool Engine::awaitsWaking(Connection& connection) {
+  if (!connection.isClient() && !connection.gate.isForwarder) return false;
+  if (!waking_.holdsClients(clock_()) || epoch_ == 0) return false;
+  connection.epochAwaited = epoch_;
+  return true;
 }
 
 bool Engine::mayRunNow(const Connection& connection) {
@@ -369,7 +378,9 @@ void Engine::end(Connection& connection, uint32_t atTick) {
 }
 
 bool Engine::settle() {
-  if (worker_.copies().slots.installedEpoch() != epoch_) releaseAwaiting();
+  const uint32_t installed = worker_.copies().slots.installedEpoch();
+  const uint64_t nowNs = clock_();
+  if (waking_.ends(nowNs, installed) || installed != epoch_) releaseAwaiting();
   // Before JavaScript's frames: no response may follow a farewell.
   sendOwed();
   for (const Said& said : std::exchange(said_, {})) {
@@ -405,6 +416,7 @@ bool Engine::settle() {
   wasRedisRoundFull_ = std::exchange(redisRoundNs_, 0) >= REDIS_ROUND_NS_MAX;
   slowOfRound_ = std::exchange(slowOfNextRound_, -1);
   round_++;
+  waking_.expectRound(nowNs, isAtRest() ? REST_MS : TICK_MS);
   if (session_.forwarder().isTelling()) return true;
   return isStreaming || !due_.empty() || connections_.hasResumed() || session_.watchers().isTelling();
 }
@@ -415,7 +427,7 @@ void Engine::runDue(Connection& connection) {
   if (!mayRunNow(connection)) return runLater(connection);
   const bool isRedis = connection.redis != nullptr;
   const bool isServed = connection.takesBytes() || (isRedis && connection.isDismissed());
-  if (isServed && !connection.isWaiting()) run(connection, {});
+  if (isServed && !awaitsWaking(connection) && !connection.isWaiting()) run(connection, {});
   else if (!connection.takesBytes() && connection.isPaused()) connection.input = Input::READY;
   const bool isDone = !connection.isOwedResponses() || (connection.subscribedBytes > 0 && connection.isHeld);
   if (isRedis && connection.isDismissed() && isDone) end(connection, leaveTickOf(connection));

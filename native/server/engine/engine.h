@@ -28,6 +28,7 @@
 #include "../sessions/session.h"
 #include "../streams/streams.h"
 #include "transport.h"
+#include "waking.h"
 
 namespace henge {
 
@@ -101,9 +102,10 @@ class Engine final : public Inlet {
   // Called every TICK_MS. At rest several calls may come together.
   void tick();
   // No request has come since the last tick, and nobody waits for a response.
+  static constexpr uint64_t REST_MS = 5 * TICK_MS;
   bool isAtRest() const {
     const bool hasServed = worker_.counters().requests != requestsAtTick_;
-    const bool isWaiting = session_.waiting() > 0 || session_.hasPauses();
+    const bool isWaiting = session_.waiting() > 0 || session_.hasPauses() || waking_.isUnderWay();
     return !hasServed && !isWaiting && counts_.unsentBytes == 0 && !session_.forwarder().awaitsResponses();
   }
   // Ends a round. True: there is more to do, so the driver must not wait.
@@ -178,6 +180,7 @@ class Engine final : public Inlet {
   void shedConnections();
   void dropOldestStrangers();
   void dropOverdue();
+  bool awaitsWaking(Connection& connection);
   void releaseAwaiting();
   void hearOfEpoch(uint32_t epoch, uint16_t node);
 
@@ -186,6 +189,7 @@ class Engine final : public Inlet {
   Session session_;
   ConnectionTable& connections_;  // the session's
   Streams streams_{worker_, session_, clock_, [this](auto... batch) { sendBatch(batch...); }};
+  Waking waking_{session_.heartbeats()};
   Outlet* outlet_;
   EngineLimits limits_;
   std::unique_ptr<char[]> output_;

@@ -35,7 +35,7 @@ constexpr int PROBE_SECONDS = 10;
 constexpr int PROBES_MAX = 6;
 // The loop waits so long at rest, and then makes up the missed ticks together: waking up costs an idle node more than
 // its ticks.
-constexpr uint64_t REST_MS = 5 * Engine::TICK_MS;
+constexpr uint64_t REST_MS = Engine::REST_MS;
 // How often the reserve of descriptors is checked while no connection enters it: the limit may have been lowered.
 constexpr uint64_t RESERVE_LOOK_MS = 1'000;
 // Failed handshakes that wait for takeRefusals(), each with another address or reason.

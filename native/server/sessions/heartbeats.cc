@@ -67,6 +67,26 @@ Lateness Heartbeats::pulse(bool* hasSent) {
   return late;
 }
 
+void Heartbeats::sendTo(uint16_t node) {
+  for (auto& [connection, link] : outbound_) {
+    if (link.last.node == node && link.underWay.empty()) send(link, own(), clock_());
+  }
+}
+
+bool Heartbeats::sendToAll() {
+  if (!hasBegun()) return false;
+  for (auto& [connection, link] : outbound_) send(link, own(), clock_());
+  return !outbound_.empty();
+}
+
+std::optional<uint32_t> Heartbeats::epochHeardSince(uint64_t sentAtNs) const {
+  std::optional<uint32_t> epoch;
+  for (const auto& [connection, link] : outbound_) {
+    if (link.hasResponded && link.lastSentAtNs >= sentAtNs) epoch = std::max(epoch.value_or(0), link.last.epoch);
+  }
+  return epoch;
+}
+
 void Heartbeats::send(Outbound& link, Heartbeat beat, uint64_t nowNs) {
   link.nextAtNs = nowNs + INTERVAL_NS;
   if (!link.outstandingSinceNs) link.outstandingSinceNs = nowNs;
@@ -163,6 +183,7 @@ void Heartbeats::noteResponse(Outbound& link, const Heartbeat& response, uint64_
   link.responses++;
   link.roundTrips++;
   link.roundTripNs = roundTripNs;
+  link.lastSentAtNs = sentAtNs;
   link.clock.measure(response, ours, roundTripNs);
   if (response.epoch <= ours.epoch) leader_.isolation().heard(last.node, roundTripNs / NANOSECONDS_PER_MS);
   const auto aheadMs = static_cast<uint64_t>(link.clock.best().storeAheadMs);

@@ -84,6 +84,8 @@ class Heartbeats {
   void begin(uint64_t incarnation) { incarnation_ = incarnation; }
   // Sends the heartbeats that are due. *hasSent: frames wait in the outboxes.
   Lateness pulse(bool* hasSent);
+  // Sends one at once, unless the node owes a response to one.
+  void sendTo(uint16_t node);
   bool hasNews() const { return hasNews_; }
   // At most one entry for each connection, however long JavaScript was away.
   BeatNews takeNews();
@@ -94,6 +96,10 @@ class Heartbeats {
   // ---- for the session ----
 
   bool hasBegun() const { return incarnation_.has_value(); }
+  // False: there is no link.
+  bool sendToAll();
+  // The newest epoch in the responses to heartbeats that were sent from this time on.
+  std::optional<uint32_t> epochHeardSince(uint64_t sentAtNs) const;
   void linkUp(int32_t connection, uint16_t node);
   void disconnect(int32_t connection);
   // The shortest round trip of the link's last few heartbeats; 0: none got a response.
@@ -127,6 +133,7 @@ class Heartbeats {
     uint64_t responsesAtPulse = 0;
     uint64_t roundTrips = 0;
     uint64_t roundTripNs = 0;
+    uint64_t lastSentAtNs = 0;  // of the heartbeat that `last` responds to
   };
 
   // Another node's link to this worker.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "../../commands/repeats.h"
 #include "../../protocol/peer/tasks.h"
 #include "../../store/databases.h"
 
@@ -229,6 +230,15 @@ bool HengeRequests::forward(size_t index) {
   uint16_t node = connection.forwarding.target;
   if (node == 0) node = isKeyed ? routes_.leaderOf(operation.slot) : routes_.self();
   if (node == routes_.self() || hasExpired(index) || isUntargetedFollower(connection, request)) return false;
+  // The target sees only this node's connection, and cannot tell that the write may have been repeated elsewhere.
+  const uint32_t epoch = worker_.copies().slots.installedEpoch();
+  if (isWrite(operation.opcode) && operation.sendersEpoch != 0 && operation.sendersEpoch < epoch) {
+    OperationResult moved = resultWith(Status::MOVED);
+    moved.epoch = epoch;
+    noteOrder(index, {Status::MOVED});
+    slice_.out += encodeResponse(slice_.out, request.id, operation, moved);
+    return true;
+  }
   Relayed relayed;
   relayed.frame = frameOf(index);
   relayed.flags = operation.flags;
@@ -237,6 +247,7 @@ bool HengeRequests::forward(size_t index) {
   const protocol::Traits& traits = traitsOf(operation.opcode);
   relayed.feature = protocol::holds(traits.needsFeatureIf, operation.flags) ? traits.feature : 0;
   if (request.isFollower) relayed.feature |= protocol::Feature::ORDER;
+  if (operation.firstTry.earliestMs != 0) relayed.feature |= protocol::Feature::REPEATS;
   relayed.follows = request.follows;
   const bool hasResult = traits.result != protocol::Result::NONE;
   relayed.hidesValue = isKeyed && operation.detail == Detail::ENCODING && !hasResult;
@@ -303,6 +314,9 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
   slice_.budget.spendRequest(request.kind == Request::Kind::TASKS ? 0 : request.frameBytes);
   if (request.kind == Request::Kind::NODES) return runPeers(index);
   if (request.kind == Request::Kind::CHANNEL) return channels_.run(request, operation, hasExpired(index));
+  const bool isClock = request.kind == Request::Kind::NOOP && operation.opcode == Opcode::CLOCK;
+  Gate& gate = slice_.connection->gate;
+  if (isClock && !gate.isForwarder) gate.epoch = std::max(gate.epoch, load<uint32_t>(request.extras.data()));
   const bool isForwarding = slice_.connection->forwarding.isOn;
   if (isForwarding && (isWalk || request.kind == Request::Kind::NOOP)) {
     if (!mayForward()) return false;
@@ -330,6 +344,9 @@ bool HengeRequests::runOther(size_t index, const Sentence& sentence) {
     queueControl(request, operation);
   } else if (request.kind == Request::Kind::WATCH) {
     runWatch(request, operation.value);
+  } else if (isClock) {
+    const ClockReading reading = readClock(worker_.view());
+    slice_.out += encodeClock(slice_.out, request.id, reading.nowMs, reading.name);
   } else {
     respond(request, Status::OK);
   }

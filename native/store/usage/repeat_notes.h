@@ -1,4 +1,4 @@
-// When the repeats of lost writes were first tried (commands/redis/repeats.h). Their versions only say when they ran.
+// When the repeats of lost writes were first tried (commands/repeats.h). Their versions only say when they ran.
 //
 // The notes lie in the side memory, so all workers see them. One that is torn or replaced fails its check. The write
 // then counts as made when it ran, so other repeats yield to it, and report that.

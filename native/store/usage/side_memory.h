@@ -53,6 +53,13 @@ struct ShownTimes {
   Set sets[SETS];
 };
 
+// When each slot last took a write from another node, by the store's clock (commands/repeats.h). Unlike the figures,
+// these are exact: they are written under the segment's lock.
+struct Arrivals {
+  std::atomic<uint64_t> sinceMs;  // earlier ones are unknown
+  std::atomic<uint64_t> lastMs[16'384];
+};
+
 struct alignas(4096) SideHeader {
   uint64_t token;  // the same as in the arena's header
   std::atomic<uint32_t> workers;  // a bit for each that has had a worker
@@ -67,6 +74,7 @@ struct alignas(4096) SideHeader {
   alignas(64) ScriptTexts scripts;
   alignas(64) ValueSizes valueSizes;
   alignas(64) ShownTimes shownTimes;
+  alignas(64) Arrivals arrivals;
 };
 
 class SideMemory {

@@ -141,6 +141,9 @@ export class Connection {
     if (isClient(source) || isPromise(source)) return source;
     const options = typeof source === 'string' ? { seeds: source } : source;
     this.#own = new Henge(withVariables({ ...this.#defaults, ...options }));
+    this.#own.on('undeleted', (_, { message }) =>
+      this.warnings.once('HENGE_UNDELETED', `failed deletes were given up, so old values may stay: ${message}`),
+    );
     return this.#own;
   }
 }

@@ -115,7 +115,10 @@ export class LibraryItems {
   }
 
   deleteMany(keys: readonly string[]): Promise<boolean[]> {
-    return this.#inBatches(keys, (client, key) => client.delete(this.#keyOf(key)));
+    // The client delivers failed deletes later, so it must hear of all.
+    const deleteRest = (client: Keyspace, rest: readonly string[]): void =>
+      void client.deleteMany(rest.map((key) => this.#keyOf(key))).catch(() => undefined);
+    return this.#inBatches(keys, (client, key) => client.delete(this.#keyOf(key)), deleteRest);
   }
 
   async clear(): Promise<void> {
@@ -167,7 +170,12 @@ export class LibraryItems {
     }
   }
 
-  async #inBatches<T, R>(list: readonly T[], call: (client: Keyspace, one: T) => Promise<R>): Promise<R[]> {
+  /** A failure ends the call. `onRest` then gets the items of the later batches. */
+  async #inBatches<T, R>(
+    list: readonly T[],
+    call: (client: Keyspace, one: T) => Promise<R>,
+    onRest?: (client: Keyspace, rest: readonly T[]) => void,
+  ): Promise<R[]> {
     if (list.length === 0) return [];
     return this.#connection.run(async (client) => {
       const single = async (one: T): Promise<R> => call(client, one);
@@ -175,7 +183,12 @@ export class LibraryItems {
       const send = client.inBulk?.(single, list.length) ?? single;
       const results: R[] = [];
       for (let at = 0; at < list.length; at += BATCH) {
-        results.push(...(await Promise.all(list.slice(at, at + BATCH).map(send))));
+        try {
+          results.push(...(await Promise.all(list.slice(at, at + BATCH).map(send))));
+        } catch (error) {
+          if (at + BATCH < list.length) onRest?.(client, list.slice(at + BATCH));
+          throw error;
+        }
       }
       return results;
     });

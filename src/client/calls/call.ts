@@ -6,6 +6,8 @@
  */
 
 import {
+  Feature,
+  FIRST_TRY_BYTES,
   FOLLOWS,
   FOLLOWS_BYTES,
   featureFor,
@@ -18,6 +20,7 @@ import {
   type Version,
 } from '../../protocol/index.js';
 import type { Key } from '../base/key.js';
+import type { Doubt } from './doubt.js';
 import { type Destination, requestError } from './request-error.js';
 import type { ValueSizes } from './value-sizes.js';
 
@@ -232,6 +235,8 @@ export const Mark = {
   AWAITS_NO_MEMBERS: 256,
   /** It has waited for a window behind an earlier request of its key, and so goes to the front of its lane. */
   HAS_TURN: 512,
+  /** Its extras end with the time of its first try, so its node must have Feature.REPEATS. */
+  HAS_FIRST_TRY: 1_024,
 } as const;
 
 /** The part of a request that is not in its frame. */
@@ -263,6 +268,10 @@ export class Call {
   pacing: Pacing | undefined = undefined;
   /** When it entered its pipeline's batch, on the steady clock. */
   batchedAt = 0;
+  /** A reading of the client's real clock from just before that. */
+  issuedAt = 0;
+  /** Set while an earlier request of the write may have run. */
+  doubt: Doubt | undefined = undefined;
   responseEncoding = 0;
   /** Callers beyond those that the frame stands for, until a pipeline reports them. */
   private unreported = 0;
@@ -316,19 +325,19 @@ export class Call {
     resolve(step(result));
   }
 
-  /** Makes a write that no node has run an unsent one again. Its frame must be detached. */
+  /** Makes a write that has no result an unsent one again. Its frame must be detached. */
   reset(): void {
     this.dropFollows();
     this.tracker = this.pacing = undefined;
     this.attempts = 0;
-    this.marks &= Mark.AWAITS_NO_COPIES | Mark.AWAITS_NO_MEMBERS;
+    this.marks &= Mark.AWAITS_NO_COPIES | Mark.AWAITS_NO_MEMBERS | Mark.HAS_FIRST_TRY;
   }
 
   /** A further request with the same frame, which must be detached. */
   repeat(followUp: FollowUp, resolve: Resolve, reject: Reject): Call {
     const { opcode, resultKind, decoder } = this;
     const call = new Call(
-      { opcode, resultKind, decoder, followUp, marks: 0 },
+      { opcode, resultKind, decoder, followUp, marks: this.marks & Mark.HAS_FIRST_TRY },
       this.deadlineAt,
       this.buffer,
       resolve,
@@ -336,7 +345,29 @@ export class Call {
     );
     call.bytes = this.bytes;
     call.dropFollows();
+    call.setFirstTry(undefined);
     return call;
+  }
+
+  /** Gives the write a frame of its own whose extras end with these bytes, or with none. */
+  setFirstTry(firstTry: Buffer | undefined): void {
+    if (firstTry === undefined && !this.is(Mark.HAS_FIRST_TRY)) return;
+    const { buffer, start, extras, keyAt, plainBytes } = this;
+    const head = buffer.bytes.subarray(start, start + REQUEST_HEADER_BYTES + extras.length);
+    const rest = buffer.bytes.subarray(keyAt, start + plainBytes);
+    const extrasEnd = head.length + (firstTry?.length ?? 0);
+    const own = new FrameBuffer(extrasEnd + rest.length);
+    head.copy(own.bytes);
+    firstTry?.copy(own.bytes, head.length);
+    rest.copy(own.bytes, extrasEnd);
+    own.bytes[OPCODE_AT] = this.opcode;
+    own.bytes[EXTRAS_BYTES_AT] = extrasEnd - REQUEST_HEADER_BYTES;
+    own.view.setUint32(0, own.bytes.length - 4, true);
+    own.end = this.bytes = own.bytes.length;
+    own.isRetired = true;
+    this.buffer = own;
+    this.start = 0;
+    this.marks = firstTry === undefined ? this.marks & ~Mark.HAS_FIRST_TRY : this.marks | Mark.HAS_FIRST_TRY;
   }
 
   private dropFollows(): void {
@@ -370,7 +401,7 @@ export class Call {
   /** The error with this call's operation, node and key. The frame of a settled call may hold another key by now. */
   explain(error: Error, destination = this.pipeline?.destination): Error {
     const request = this.isSettled ? { opcode: this.opcode, key: '' } : this;
-    return requestError(error, request, destination);
+    return requestError(this.doubt?.explain(error) ?? error, request, destination);
   }
 
   /** The call will be served by a request that has not left this process yet. */
@@ -453,7 +484,7 @@ export class Call {
 
   /** The bit of `Feature` that its node needs; 0: none. */
   get feature(): number {
-    return featureFor(this.opcode, this.flags);
+    return this.is(Mark.HAS_FIRST_TRY) ? Feature.REPEATS : featureFor(this.opcode, this.flags);
   }
 
   /** The call is a part of a read that asks several copies. If the part fails, the read goes on without it. */
@@ -526,6 +557,7 @@ export class Call {
     const heir = new Call(this, this.deadlineAt, this.buffer, this.resolve, this.reject);
     heir.tracker?.attach(heir);
     heir.attempts = this.attempts;
+    heir.doubt = this.doubt;
     heir.sharers = this.sharers;
     heir.pacing = pacingOf(this.pacing);
     heir.start = this.start;
@@ -538,7 +570,8 @@ export class Call {
 
   /** The extras, the key and the value are views of the frame, not copies. */
   get extras(): Buffer {
-    return this.buffer.bytes.subarray(this.start + REQUEST_HEADER_BYTES, this.keyAt);
+    const end = this.keyAt - (this.is(Mark.HAS_FIRST_TRY) ? FIRST_TRY_BYTES : 0);
+    return this.buffer.bytes.subarray(this.start + REQUEST_HEADER_BYTES, end);
   }
 
   get key(): Buffer {

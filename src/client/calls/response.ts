@@ -94,6 +94,7 @@ export const REFUSALS: ReadonlySet<number> = new Set([
   Status.NOT_IN_SYNC,
   Status.EXPIRED,
   Status.IN_DOUBT,
+  Status.UNPROVEN,
 ]);
 
 /**
@@ -396,6 +397,7 @@ const MESSAGES: Readonly<Record<number, readonly [HengeErrorCode, string]>> = {
   ],
   [Status.NOT_IN_SYNC]: ['NOT_READY', 'the replica that was asked may be missing writes'],
   [Status.IN_DOUBT]: ['CONNECTION_LOST', 'the node that forwarded the request lost its connection to the leader'],
+  [Status.UNPROVEN]: ['NOT_READY', 'the node could not tell when the call was made; the request did not run'],
   [Status.UNSUPPORTED]: ['UNSUPPORTED', tooOldFor('this request')],
   [Status.PROTOCOL_ERROR]: ['PROTOCOL', 'the node reported a protocol error'],
 };

@@ -3,10 +3,10 @@
  * same rules run in the client and in the simulator.
  *
  * The rules: A request that provably did not run is sent again while there is time. A read is sent again too, or goes
- * to replicas if its leader cannot serve it. A write that may have run is never sent again. Retries caused by a change
- * in the cluster are free: a request's first redirect, a read whose connection broke, waiting for a leader that is not
- * ready or does not know yet that it leads. Every other retry is paid from a budget, so that the clients of an
- * overloaded cluster add a tenth to its load instead of multiplying it.
+ * to replicas if its leader cannot serve it. A write that may have run is left to routing/repeats.ts. Retries caused by
+ * a change in the cluster are free: a request's first redirect, a read whose connection broke, waiting for a leader
+ * that is not ready or does not know yet that it leads. Every other retry is paid from a budget, so that the clients of
+ * an overloaded cluster add a tenth to its load instead of multiplying it.
  */
 
 import { backoffMs, Status, withJitter } from '../../protocol/index.js';

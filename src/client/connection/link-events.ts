@@ -27,6 +27,8 @@ export interface LinkEvents extends Omit<PipelineEvents, 'dismissed'> {
    * very first attempt.
    */
   down(calls: Call[], error: HengeError, isNews: boolean): void;
+  /** The node is silent and away. These writes are in flight, and its connection stays open. */
+  abandoned(writes: Call[], error: HengeError): void;
   /** The node has shut down in good order without running these calls. */
   returned(calls: Call[]): void;
   /** `isDoubtful` has changed, although the connection has not. */

@@ -11,7 +11,7 @@
  * suspect node is also tried on a spare connection, which replaces the present one if only that is dead (spare.ts).
  */
 
-import { Opcode, type ResponseFrame, Status } from '../../protocol/index.js';
+import { Feature, Opcode, type ResponseFrame, Status } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
 import type { Call } from '../calls/call.js';
@@ -25,6 +25,7 @@ import { askToForward, SUBSCRIBE_FRAME } from './forwarders.js';
 import { Forwarding } from './forwarding.js';
 import { Breaker } from './health.js';
 import type { LinkEvents, LinkOptions } from './link-events.js';
+import { NodeClock } from './node-clock.js';
 import { Pipeline } from './pipeline.js';
 import { HANDSHAKE_ROUND_TRIPS, isMuchSlower, type RoundTrip } from './round-trip.js';
 import { type Greeted, isWorthReplacing, Spare } from './spare.js';
@@ -49,6 +50,8 @@ const STALLED_STEP_MS = 500;
 /** A connection that was only reset is replaced within this time. */
 const LOST_MS = 100;
 
+const bySequence = (a: Call, b: Call): number => (a.sequence - b.sequence) | 0;
+
 export class NodeLink {
   readonly pipeline: Pipeline;
   /** The name that the node gave in its hello; empty before. */
@@ -63,6 +66,8 @@ export class NodeLink {
   foreignAt: string | undefined;
   /** The present connection leads to another node, which forwards to the member. */
   isForwarded = false;
+  /** Of the latest connection; undefined if its node lacks Feature.REPEATS. */
+  clock: NodeClock | undefined;
   readonly forwarding: Forwarding;
   readonly #drain: Drain;
   readonly #addresses: Addresses;
@@ -272,10 +277,13 @@ export class NodeLink {
     return this.#isSuspect && this.isUp && this.pipeline.refusal === undefined;
   }
 
-  /** Fails the writes in flight. If the node woke and refused them, their retries would undo later writes. */
+  /** Writes that cannot be repeated fail. If the node woke and refused them, their retries would undo later writes. */
   #giveUpWrites(): void {
-    if (!this.pipeline.waiting(true).some((call) => call.isWrite)) return;
-    this.#connection?.abort(`${this.address} has fallen silent, and the cluster goes on without it`);
+    const writes = this.pipeline.waiting(true).filter((call) => call.isWrite);
+    if (writes.length === 0) return;
+    const reason = `${this.address} has fallen silent, and the cluster goes on without it`;
+    if (!writes.every(({ issuedAt }) => this.clock?.epochAt(issuedAt))) this.#connection?.abort(reason);
+    else this.events.abandoned(writes.sort(bySequence), new HengeError('CONNECTION_LOST', reason));
   }
 
   #measure(nowMs: number): void {
@@ -486,6 +494,9 @@ export class NodeLink {
     this.clusterId = welcome.clusterId;
     this.pipeline.features = welcome.features;
     this.pipeline.lostBy = undefined;
+    this.clock?.close();
+    const hasClock = (welcome.features & Feature.REPEATS) !== 0;
+    this.clock = hasClock ? new NodeClock(this.pipeline, this.options.deadlines.now) : undefined;
     this.roundTrip.assume(Math.min(...connection.roundTripsMs));
     this.#estimate(0);
     this.pipeline.attach((parts) => connection.write(parts));
@@ -523,6 +534,7 @@ export class NodeLink {
     this.forwarding.lost(error);
     clearTimeout(this.#retryTimer);
     this.#connection = undefined;
+    this.clock?.close();
     this.pipeline.lostBy = error;
     const isNews = this.isUp || (this.nodeName === '' && this.#attempts === 0);
     const wasUp = this.isUp;

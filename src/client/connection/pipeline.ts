@@ -86,13 +86,21 @@ const NEARLY_FULL = 7 / 8;
 const KEY_WRITES_MIN = 64;
 /** A request that was refused more often waits for the cluster, so progress does not restore its whole deadline. */
 const RENEWED_ATTEMPTS_MAX = 3;
-/** A node with these features can run every call. */
-const CALL_FEATURES = FEATURES & ~(Feature.TOPOLOGY_DELTAS | Feature.ORIGINS);
+/** A node with these features can run every call that is a first try. */
+const CALL_FEATURES = FEATURES & ~(Feature.TOPOLOGY_DELTAS | Feature.ORIGINS | Feature.REPEATS);
 
 function handBack(write: Call): void {
   write.detach();
   write.tracker?.returned();
   write.tracker?.resend(undefined);
+}
+
+/** For a write that another call has taken over. */
+function noteFirstResponse(first: Call, frame: Buffer): void {
+  const status = frame[STATUS_AT] as number;
+  const isUnrun = REFUSALS.has(status) || isOutOfTurn(first, status, frame[HINTS_AT] as number);
+  if (first.doubt !== undefined && status !== Status.IN_DOUBT)
+    first.doubt.response = isUnrun ? 'unrun' : Buffer.from(frame);
 }
 
 export class Pipeline implements FrameSink, Flushed, Sender {
@@ -139,6 +147,8 @@ export class Pipeline implements FrameSink, Flushed, Sender {
   /** The batch has a retry, or a call with a short deadline. */
   #isHurried = false;
   #hasQuickRequest = false;
+  /** The features that the batch may need. */
+  #batchFeatures = CALL_FEATURES;
   isQuickBatch = false;
   wave: Flushed['wave'] = 'responded';
   /** The renewals in the batch. They wait for no iteration of the event loop. */
@@ -321,7 +331,9 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     call.start = buffer.end;
     call.bytes = bytes;
     if ((call.marks & Mark.NEEDS_ORDER) !== 0 && !this.#follow(call)) return;
+    if ((call.marks & Mark.HAS_FIRST_TRY) !== 0) this.#batchFeatures |= Feature.REPEATS;
     call.batchedAt = this.#steadyMs;
+    call.issuedAt = this.#clockMs;
     if (call.pacing !== undefined) this.window.charge(call);
     call.sequence = this.#sequence;
     this.#sequence = (this.#sequence + 1) | 0;
@@ -394,7 +406,8 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     if (!this.#isWritable) return false;
     if (renewals !== undefined) for (const { beforeWrite } of renewals.values()) beforeWrite?.();
     this.#renewals = undefined;
-    if ((this.features & CALL_FEATURES) !== CALL_FEATURES && this.#refuseUnsupported()) this.#rewrite();
+    if ((this.#batchFeatures & ~this.features) !== 0 && this.#refuseUnsupported()) this.#rewrite();
+    this.#batchFeatures = CALL_FEATURES;
     if (!this.#hasUnsent) return false;
     const hasCalls = this.#batchBytes > 0;
     if (hasCalls && nowMs - this.#batchBeganAt > SWEEP_MS) this.#updateDeadlines(nowMs);
@@ -498,6 +511,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     const isRefusal = status !== Status.OK && REFUSALS.has(status);
     if (call.pacing !== undefined && !isRefusal && status !== Status.NOT_ENOUGH_REPLICAS)
       this.window.delivered(call, end - at, ((bytes[at + HINTS_AT] as number) & Hint.SERVER_BUSY) !== 0);
+    if (call.doubt !== undefined && call.is(Mark.HAS_PARTS)) noteFirstResponse(call, bytes.subarray(at, end));
     this.#release(call, true);
     if (call.isSettled) return true;
     this.vitals.onResponse();
@@ -607,6 +621,11 @@ export class Pipeline implements FrameSink, Flushed, Sender {
       (bytes, call) => (call === undefined || this.isUnsent(call) ? bytes : Math.max(bytes, call.bytes)),
       0,
     );
+  }
+
+  /** Whether a response to this request may still come. */
+  awaits(call: Call): boolean {
+    return this.#pending.find(call.id) === call;
   }
 
   /** A write has failed at its deadline, and may still be on its way. */

@@ -67,13 +67,13 @@ export function bulkFor(items: Iterable<unknown>, options?: CallOptions): Bulk |
 export function inBatches<I, R>(
   queues: KeyQueues,
   items: Iterable<I>,
-  { prefix, isWrite, bulk, keyOf, request }: Omit<Listed<I, R>, 'items'>,
+  call: Omit<Listed<I, R>, 'items'>,
 ): Promise<R[]> {
   if (typeof items !== 'object' || items === null)
     return Promise.reject(wrongArgument(`a list is needed, not ${shown(items)}`));
   const known = listOf(items);
-  if (known === undefined) return fromIterator(queues, items, inBulk(queues, request, bulk));
-  return queues.list({ items: known, prefix, isWrite, bulk, keyOf, request }).run(MANY_IN_FLIGHT_MAX);
+  if (known === undefined) return fromIterator(queues, items, inBulk(queues, call.request, call.bulk));
+  return queues.list({ items: known, ...call }).run(MANY_IN_FLIGHT_MAX);
 }
 
 /** Each item is a call of its own, which is made when the iterator yields it. */

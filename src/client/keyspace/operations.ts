@@ -56,6 +56,7 @@ import type { GetOrSetOptions, LoadSettings } from '../loading/options.js';
 import type { Locks } from '../locks/locks.js';
 import { fullNameOf, type HeldLock, type Lock, type LockHolder, type LockOptions } from '../locks/options.js';
 import { isForNear, type Near } from '../near/near.js';
+import type { Listed } from '../order/bulk-list.js';
 import type { Steps } from '../order/place.js';
 import type { ReadNote } from '../reading/counts.js';
 import { Reads } from '../reading/reads.js';
@@ -72,6 +73,7 @@ import { msLeft } from '../tags/marker-store.js';
 import { isTagged, NEVER, type Stamp } from '../tags/options.js';
 import { setTagged } from '../tags/tagged-set.js';
 import { type AppKeyOf, type KeyEvent, KeyWatch } from '../watch/watch.js';
+import type { LateDeletes } from '../writing/late-deletes.js';
 import { bulkFor, countOf, entriesOf, inBatches, laidOver, pairOf, type ValuesByKey } from './batches.js';
 
 /** The parts of a client that all its keyspaces use. henge.ts puts them together. */
@@ -81,12 +83,15 @@ export interface Parts extends LoadParts {
   readonly flights: Flights;
   readonly locks: Locks;
   readonly channels: Channels;
+  readonly lateDeletes: LateDeletes;
 }
 
 /** An option of `touch` for the adapter of Next.js: an item that is invalidated or stale counts too. */
 const OF_ITEM = Symbol.for('henge.touch.ofItem');
 /** An option of `set` for the session store, which repeats the write at `one`: see Mark.AWAITS_NO_MEMBERS. */
 const AWAITS_NO_MEMBERS = Symbol.for('henge.set.awaitsNoMembers');
+
+const isKey = (key: unknown): boolean => (typeof key === 'string' || key instanceof Uint8Array) && key.length > 0;
 
 /** The public members, which escaping.ts has too. */
 export type KeyOperations = Pick<Operations, keyof Operations>;
@@ -207,8 +212,9 @@ export class Operations {
   async setStream(key: Key, source: ByteSource, options: SetOptions = {}, share?: AppShare): Promise<unknown> {
     const write = (steps?: Steps): Promise<unknown> => setStream(this.#space(steps), key, source, options, share);
     // A wrong key is refused there, where the source is also closed.
-    const isKey = typeof key === 'string' || key instanceof Uint8Array;
-    return isKey ? this.#parts.queues.stream(joinKeys(this.#prefix, key), write) : write();
+    return typeof key === 'string' || key instanceof Uint8Array
+      ? this.#parts.queues.stream(joinKeys(this.#prefix, key), write)
+      : write();
   }
 
   async getStream(key: Key, options: GetOptions = {}): Promise<ReadableStream<Uint8Array> | undefined> {
@@ -233,7 +239,8 @@ export class Operations {
       const [key, value, own] = pairOf(entry);
       return this.set(key, value, laidOver(options, own));
     };
-    await this.#writeMany(entriesOf(entries), options, write, (entry) => (Array.isArray(entry) ? entry[0] : undefined));
+    const keyOf = (entry: readonly unknown[]): unknown => (Array.isArray(entry) ? entry[0] : undefined);
+    await this.#writeMany(entriesOf(entries), options, write, { keyOf });
   }
 
   /** The call ends with the first error, while the other writes go on. */
@@ -241,12 +248,12 @@ export class Operations {
     items: Iterable<I>,
     options: CallOptions | undefined,
     writeOne: (item: I) => Promise<R>,
-    keyOf: (item: I) => unknown = (key) => key,
+    more?: Partial<Listed<I, R>>,
   ): Promise<R[]> {
     const background = backgroundOf(options, this.#settings);
     const write = background === undefined ? writeOne : (item: I) => background.add(writeOne(item));
-    const call = { prefix: this.#prefix, isWrite: true, bulk: bulkFor(items, options), keyOf, request: write };
-    const results = inBatches(this.#parts.queues, items, call);
+    const call = { prefix: this.#prefix, isWrite: true, bulk: bulkFor(items, options), request: write };
+    const results = inBatches(this.#parts.queues, items, { ...call, keyOf: (key) => key, ...more });
     return background === undefined ? results : background.after(results);
   }
 
@@ -304,7 +311,9 @@ export class Operations {
     try {
       const draft = this.#requests.write(Opcode.DELETE, key, options, DELETE_OPTIONS);
       draft.resultKind = ResultKind.FOUND;
-      if (options !== undefined && hasVersion(options)) putVersion(draft, options.ifVersion);
+      if (options === undefined || !hasVersion(options))
+        return this.#parts.lateDeletes.attempt(draft, () => this.#requests.send(draft, options));
+      putVersion(draft, options.ifVersion);
       return this.#requests.send(draft, options);
     } catch (error) {
       return Promise.reject(error);
@@ -312,7 +321,17 @@ export class Operations {
   }
 
   async deleteMany(keys: Iterable<Key>, options?: WriteOptions): Promise<number> {
-    return countOf(await this.#writeMany(keys, options, (key) => this.delete(key, options)));
+    const { lateDeletes, queues } = this.#parts;
+    const call = { calledAt: this.#router.now, sequence: queues.lastSequence + 1, isBehind: false };
+    const dropped = (rest: readonly Key[], error: unknown): void => {
+      if (!lateDeletes.takes(error)) return;
+      for (const key of rest.filter(isKey)) {
+        const draft = this.#requests.write(Opcode.DELETE, key, options, DELETE_OPTIONS);
+        this.#near?.forget(draft.key);
+        lateDeletes.owe({ ...call, key: draft.key, flags: draft.flags });
+      }
+    };
+    return countOf(await this.#writeMany(keys, options, (key) => this.delete(key, options), { dropped }));
   }
 
   touch(key: Key, ttl: Ttl, options?: WriteOptions, condition?: TouchCondition): Promise<boolean> {

@@ -23,6 +23,8 @@ export interface Listed<I, R> {
   readonly bulk: Bulk | undefined;
   keyOf(item: I): unknown;
   request(item: I): Promise<R>;
+  /** Takes the items that are never requested, because an earlier one has failed. */
+  dropped?(items: readonly I[], error: unknown): void;
 }
 
 /** The state of order/key-queues.ts that says for which call a request is drafted. */
@@ -79,6 +81,12 @@ export class BulkList<I = unknown, R = unknown> implements ItemList {
         else results.push(...ended);
         this.#batchStart = this.#next;
       } while (this.#next < items.length);
+    } catch (error) {
+      this.listed.dropped?.(
+        items.filter((_, at) => !this.isSent(at)),
+        error,
+      );
+      throw error;
     } finally {
       this.#end();
     }

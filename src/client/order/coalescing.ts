@@ -71,7 +71,7 @@ function* candidatesIn(waiting: Fifo<Place>): Generator<Place> {
     if (place.opcode === Opcode.APPEND) appendedBytes += place.request.valueBytes;
     if (++looks > RUN_MAX.writes || appendedBytes > RUN_MAX.appendedBytes || draft !== undefined) return;
     if (state !== 'ready' || place.clear !== undefined || signal?.aborted || steps?.madeAs !== undefined) return;
-    if (place.deadlineMs < deadlineMs) return;
+    if (place.deadlineMs < deadlineMs || place.request.doubt !== undefined) return;
     yield place;
   }
 }

@@ -42,8 +42,8 @@ const NOW = Promise.resolve();
 
 export class KeyQueue extends HeldCalls implements ReadQueue {
   nextInBucket: KeyQueue | undefined = undefined;
-  /** Streams that are being read for this key, and need `overwrittenBy`. */
-  streams = 0;
+  /** Streams that are being read for this key, and late deletes. They need `overwrittenBy`. */
+  observers = 0;
   #followers: Follower[] | undefined = undefined;
   /** The last call that has waited, and is no item of a bulk call. */
   #lastSingle: Place | undefined = undefined;
@@ -105,7 +105,7 @@ export class KeyQueue extends HeldCalls implements ReadQueue {
 
   /** Leaves the table if nothing is left. */
   release(): void {
-    if ((this.first ?? this.waiting ?? this.#followers) === undefined && this.streams === 0)
+    if ((this.first ?? this.waiting ?? this.#followers) === undefined && this.observers === 0)
       this.parts.table.delete(this);
   }
 
@@ -188,7 +188,7 @@ export class KeyQueue extends HeldCalls implements ReadQueue {
   }
 
   #runsAlone(place: Place): boolean {
-    if (isTake(place)) return !this.#mayTakeAtOnce();
+    if (isTake(place)) return place.call?.doubt === undefined && !this.#mayTakeAtOnce();
     return place.steps?.madeAs !== undefined || this.isUpload(place);
   }
 

@@ -98,6 +98,18 @@ export class KeyQueues {
     return (this.#find(key)?.earliest ?? sequence) < sequence;
   }
 
+  /** The number of the call that was made last. */
+  get lastSequence(): number {
+    return this.sequence ?? this.#calls;
+  }
+
+  /** Keeps the key's queue, if it has one, until `observers` is lowered and it is released. */
+  observe(key: Key): KeyQueue | undefined {
+    const queue = this.open === 0 ? undefined : this.#find(key);
+    if (queue !== undefined) queue.observers++;
+    return queue;
+  }
+
   #queueOf(key: Key): KeyQueue {
     return this.#find(key) ?? this.#table.add(key);
   }
@@ -114,11 +126,11 @@ export class KeyQueues {
   async stream(key: Key, write: (steps: Steps) => Promise<unknown>): Promise<unknown> {
     const queue = this.#queueOf(key);
     const sequence = ++this.#calls;
-    queue.streams++;
+    queue.observers++;
     try {
       return await write({ madeAs: sequence });
     } finally {
-      queue.streams--;
+      queue.observers--;
       queue.release();
     }
   }

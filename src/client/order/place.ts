@@ -218,7 +218,8 @@ export class Place implements CallTracker, Candidate {
 
   /** Ends a waiting call. */
   reject(error: Error): void {
-    if (this.state !== 'ended') this.resolve(Promise.reject(error));
+    const { request } = this;
+    if (this.state !== 'ended') this.resolve(Promise.reject(request.doubt ? request.explain(error) : error));
   }
 
   /** Makes a write that did not run a waiting one. */

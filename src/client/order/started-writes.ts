@@ -174,8 +174,9 @@ export abstract class StartedWrites implements WriteList {
     // A write whose condition did not hold is refused late if no replica confirms that. Its followers have run by then.
     for (const write of this.all()) {
       if (write.isRefused && this.#overtaking?.endIfSuperseded(write)) continue;
-      if (write.position < this.#ranUpTo && write.resume !== undefined && needsCopies(write))
-        write.call?.fail(errorOf(Status.NOT_READY, '', write.call));
+      // So may those of a write in doubt, if it was waiting for replicas.
+      const isPassed = write.resume !== undefined && (needsCopies(write) || write.call?.doubt !== undefined);
+      if (write.position < this.#ranUpTo && isPassed) write.call?.fail(errorOf(Status.NOT_READY, '', write.call));
     }
     const { first } = this;
     const others = this.all().filter((write) => write.isRefused && (write !== first || write.resume === undefined));

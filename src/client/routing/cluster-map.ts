@@ -57,6 +57,8 @@ export interface ClusterEvents extends Pick<LinkEvents, 'forwarding' | 'direct' 
   refused(link: NodeLink, call: Call, status: number, epoch: number): void;
   /** The calls were on a connection that broke. */
   lost(link: NodeLink, calls: readonly Call[], error: HengeError): void;
+  /** See LinkEvents.abandoned. */
+  abandoned(link: NodeLink, writes: readonly Call[], error: HengeError): void;
   /** The calls were not sent, and must be routed again. */
   returned(link: NodeLink, calls: readonly Call[]): void;
 }
@@ -376,7 +378,11 @@ export class ClusterMap {
     const link: NodeLink = new NodeLink(address, memberName, this.#linkOptions, {
       kinshipOf: (welcome) => this.#identity.check(welcome),
       misled: (nodeName, at) => this.#misled(nodeName, at),
-      refused: (call, status, epoch) => this.events.refused(link, call, status, epoch),
+      refused: (call, status, epoch) => {
+        this.#nameEpoch(link);
+        this.events.refused(link, call, status, epoch);
+      },
+      abandoned: (writes, error) => this.events.abandoned(link, writes, error),
       pushed: (frame) => this.#pushed(link, frame),
       up: (epoch) => this.#up(link, epoch),
       down: (calls, error, isNews) => this.#down(link, calls, error, isNews),
@@ -390,6 +396,13 @@ export class ClusterMap {
     return link;
   }
 
+  /** Only where a failover can keep a write is it worth the request (connection/node-clock.ts). */
+  #nameEpoch(link: NodeLink): void {
+    const { clock, isUp, forwarding } = link;
+    const isWanted = clock?.isNamed || (this.hasOtherCopies && this.#links.length > 1 && this.#links.includes(link));
+    if (isWanted && isUp && !forwarding.isAway) clock?.name(this.epoch);
+  }
+
   #reroute(link: NodeLink, call: Call): boolean {
     const isForAnyCopy = call.opcode === Opcode.GET && call.level >= ReadFlag.NEAREST;
     if (isForAnyCopy || this.leaderOf(slotOf(call.key)) === link) return false;
@@ -398,6 +411,7 @@ export class ClusterMap {
   }
 
   #up(link: NodeLink, epoch: number): void {
+    this.#nameEpoch(link);
     const others = this.#links.filter((other) => other !== link);
     // An outage of all nodes is ending: the others will return or be replaced, so calls wait for them again.
     const isFirst = !others.some((other) => other?.isUp);
@@ -530,6 +544,7 @@ export class ClusterMap {
     // A link that is being closed takes no more calls, even if its node is a member again.
     const known = [...this.allLinks()].filter((link) => !this.#leaving.links.includes(link));
     this.#use(this.routes, known);
+    for (const link of this.#links) if (link !== undefined) this.#nameEpoch(link);
     this.#seeds.prune(this.#links);
     this.#leaving.add(known.filter((link) => !this.#links.includes(link) && !this.#seeds.links.includes(link)));
     if (isNews) {

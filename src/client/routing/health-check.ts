@@ -14,6 +14,8 @@ export interface Health {
   readonly ok: boolean;
   /** Why not, for people; empty if `ok`. */
   readonly problems: readonly string[];
+  /** Keys whose deletes have failed, and which the client has yet to delete. Missing if there are none. */
+  readonly lateDeletes?: number;
 }
 
 interface NodeStats {

@@ -4,6 +4,7 @@
  *
  *   issue ──▶ slot ──▶ link ──▶ response
  *                        │ refused, lost ──▶ judge ──▶ a pause (pauses.ts) ──▶ link of the newest table
+ *                        │ a write that may have run ──▶ repeats.ts
  *                        └ leader in doubt, not ready ──▶ an ordinary read goes round it (detours.ts)
  */
 
@@ -49,10 +50,12 @@ import { SlowHandOvers } from './hand-overs.js';
 import { Hedges } from './hedges.js';
 import type { RouterSettings } from './options.js';
 import { copiesOf } from './quorum.js';
+import { Repeats } from './repeats.js';
 import type { Topology } from './routes.js';
 import type { Watchable } from './watches.js';
 
-export interface RouterEvents extends Omit<ClusterEvents, 'refused' | 'lost' | 'returned' | 'writeReleased'> {
+export interface RouterEvents
+  extends Omit<ClusterEvents, 'refused' | 'lost' | 'abandoned' | 'returned' | 'writeReleased'> {
   /** Number of reads that other copies served instead of the leader, since the last such event. */
   degraded(count: number): void;
 }
@@ -82,6 +85,7 @@ export class RequestRouter {
   onSweep = (): boolean => false;
   readonly #map: ClusterMap;
   readonly #pauses: Pauses;
+  readonly #repeats: Repeats;
   readonly sharedReads: SharedReads;
   readonly waitingReads: WaitingReads;
   readonly #frames = new WaitingFrames();
@@ -111,11 +115,13 @@ export class RequestRouter {
         ...events,
         topology: (topology) => {
           this.#giveUpQuorums();
+          this.#repeats.look();
           this.#pauses.endAll();
           events.topology(topology);
         },
         refused: (link, call, status, epoch) => this.#refused(link, call, status, epoch),
         lost: (link, calls, error) => this.#lost(link, calls, error),
+        abandoned: (link, writes, error) => this.#abandoned(link, writes, error),
         returned: (link, calls) => this.#returned(link, calls),
         writeReleased: () => this.sharedReads.reset(),
       },
@@ -127,6 +133,7 @@ export class RequestRouter {
       send: (call) => this.#send(call),
       errorFor: (call, status) => this.#errorFor(call, status),
     });
+    this.#repeats = new Repeats(this.#map, this.#deadlines, (call) => this.#send(call));
     this.sharedReads = new SharedReads(this.#deadlines, (call) =>
       call.pacing?.isWaiting
         ? shedError()
@@ -200,6 +207,13 @@ export class RequestRouter {
     return link;
   }
 
+  /** The link to the slot's leader, if a request would be sent at once. */
+  soundLeaderOf(slot: Slot): NodeLink | undefined {
+    const link = this.#map.leaderOf(slot);
+    link?.wake();
+    return link?.isUp && !link.isDoubtful ? link : undefined;
+  }
+
   addressOf(key: Key): string | undefined {
     return this.#map.leaderOf(slotOf(key))?.address;
   }
@@ -228,7 +242,7 @@ export class RequestRouter {
 
   /** Number of calls whose callers are still waiting. */
   get awaited(): number {
-    let count = this.#pauses.count;
+    let count = this.#pauses.count + this.#repeats.count;
     for (const link of this.#map.allLinks()) count += link.pipeline.awaited;
     return count;
   }
@@ -274,9 +288,9 @@ export class RequestRouter {
     return link?.pipeline.keepsOrder === true;
   }
 
-  /** Some member is down or silent, and the cluster has not gone on without it yet. */
+  /** Some member is down or silent, and the cluster has not gone on without it yet, or writes still wait for it. */
   get hasLostNode(): boolean {
-    return this.#map.hasLostNode;
+    return this.#map.hasLostNode || this.#repeats.count > 0;
   }
 
   get hasOverloadedNode(): boolean {
@@ -363,6 +377,7 @@ export class RequestRouter {
 
   /** Sends a call that no node has had yet, as `issue` sends a draft. */
   send(call: Call, begun?: Begun): void {
+    if (call.doubt !== undefined && !this.#repeats.prepare(call)) return;
     this.#issued++;
     const slot = slotOf(call.key);
     const link = this.#linkFor(call, slot);
@@ -395,6 +410,7 @@ export class RequestRouter {
     const error = closedError();
     this.#map.close(error);
     this.#pauses.failAll(error);
+    this.#repeats.failAll(error);
     this.#deadlines.stop();
   }
 
@@ -473,6 +489,7 @@ export class RequestRouter {
   }
 
   #route(call: Call): void {
+    if (call.doubt !== undefined && !this.#repeats.prepare(call)) return;
     const link = this.#linkFor(call, slotOf(call.key));
     if (link?.isDoubtful === false) this.#adopt(link, call);
     else this.#sendInDoubt(call, link);
@@ -520,7 +537,12 @@ export class RequestRouter {
 
   #refused(link: NodeLink, call: Call, status: number, epoch: number): void {
     if (status === Status.NOT_IN_SYNC) this.#map.noteLagging(link, slotOf(call.key));
-    if (call.isPart || (status === Status.NOT_READY && this.#mayNotWait(call))) {
+    if (status === Status.UNPROVEN && call.doubt !== undefined) {
+      call.doubt.isUnproven = true;
+      this.#resolve(call);
+    } else if (status === Status.IN_DOUBT && this.#repeats.begin(call, link, errorOf(status, '', call))) {
+      this.#resolve(call);
+    } else if (call.isPart || status === Status.UNPROVEN || (status === Status.NOT_READY && this.#mayNotWait(call))) {
       if (status === Status.MOVED) void this.#map.learn(epoch, link);
       call.fail(errorOf(status, '', call));
     } else if (!this.#followSlowHandOver(link, call, status, epoch)) {
@@ -590,8 +612,28 @@ export class RequestRouter {
   #lost(link: NodeLink, calls: readonly Call[], error: HengeError): void {
     for (const call of calls) {
       if (call.isPart || this.#map.isClosed) call.fail(lostError(call, error));
+      else if (call.isWrite && this.#repeats.begin(call, link, error)) this.#resolve(call);
       else this.#retry(call, 'lost', Status.NOT_READY, { link, error });
     }
+  }
+
+  #abandoned(link: NodeLink, writes: readonly Call[], error: HengeError): void {
+    for (const first of writes) {
+      if (first.isSettled) continue;
+      if (first.pacing !== undefined) link.pipeline.window.renew(first);
+      first.tracker?.returned();
+      const call = first.takeOver();
+      if (this.#repeats.begin(call, link, error, first)) this.#resolve(call);
+      else call.fail(lostError(call, error), link);
+    }
+  }
+
+  /** Hands a write in doubt to repeats.ts, when the writes that were pipelined with it are back too. */
+  #resolve(call: Call): void {
+    call.tracker?.returned();
+    call.marks |= Mark.LOST;
+    call.attempts++;
+    this.#send(call);
   }
 
   #returned(link: NodeLink, calls: readonly Call[]): void {
@@ -655,8 +697,9 @@ export class RequestRouter {
   #sweep(): boolean {
     this.#map.sweep();
     this.#pauses.sweep();
+    this.#repeats.sweep();
     this.sharedReads.sweep();
-    return this.onSweep() || this.#pauses.count > 0 || this.#map.needsSweeps;
+    return this.onSweep() || this.#pauses.count + this.#repeats.count > 0 || this.#map.needsSweeps;
   }
 }
 

@@ -19,7 +19,8 @@ class FakeHenge extends Henge {
     let router: MemoryRouter | undefined;
     let carrier: MemoryCarrier | undefined;
     super(
-      options,
+      // A failure that a test has ordered is final.
+      { ...options, lateDeletes: false },
       (settings, events) => {
         router = new MemoryRouter(settings, events);
         return router;

@@ -47,6 +47,8 @@ export interface MemberOptions {
   readonly features?: readonly string[];
   /** False: the cluster demotes no slow node by itself. */
   readonly demotesSlowNodes?: boolean;
+  /** After so much silence others may suspect this node. Undefined: they wait for its lease. */
+  readonly suspectAfterMs?: number | undefined;
   readonly cluster?: string;
   readonly hasReplicas: () => boolean;
   readonly undialled: () => AliveRecord['undialled'];
@@ -159,7 +161,16 @@ export class Member {
     this.step();
   }
 
-  /** Names the members that this node takes for killed (refusals.ts). */
+  /**
+   * The watch has shown that this node's alive record is gone, perhaps that of an earlier lease. Writing it again shows
+   * at once whether peers have ended this one, which the next renewal would show much later.
+   */
+  checkLease(): void {
+    if (this.isListed) this.#published = '';
+    this.step();
+  }
+
+  /** Names the members that this node takes for dead (suspicions.ts). */
   suspect(names: readonly string[]): void {
     this.#suspects = names;
     this.step();
@@ -186,6 +197,7 @@ export class Member {
       links,
       brokenLinks,
       lostPeers,
+      silences,
       stalled,
       stalling,
       hiddenSlots,
@@ -199,6 +211,7 @@ export class Member {
     const suspicions = { rebuttals: this.#rebuttals, ...(this.#suspects.length > 0 && { suspects: this.#suspects }) };
     const demotions = this.options.demotesSlowNodes === false ? [DEMOTION] : [DEMOTION, AUTO_DEMOTION];
     const undialled = this.options.undialled();
+    const { suspectAfterMs, isFencing } = this.options;
     return {
       name,
       incarnation,
@@ -208,6 +221,7 @@ export class Member {
       ...(this.#values && { values: this.#values }),
       ...holdings,
       ...suspicions,
+      ...(suspectAfterMs !== undefined && !isFencing && { suspectAfterMs }),
       ...(undialled && { undialled }),
       isResting: this.#isResting,
       ...(this.#stopClaim !== undefined && { stopClaim: this.#stopClaim }),

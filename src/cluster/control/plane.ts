@@ -14,7 +14,7 @@ import assert from 'node:assert';
 import { failoverMsOf, withoutRows } from '../../protocol/index.js';
 import { absencesAfter, isWhole } from '../absences.js';
 import { untilBeat } from '../beat.js';
-import { PROBE_MS_MIN, probeMs, UNMEASURED_PROBE_MS } from '../health/timeouts.js';
+import { lastProbeMs, PROBE_MS_MIN, probeMs, UNMEASURED_PROBE_MS } from '../health/timeouts.js';
 import { hasSlowLink, VitalsMeter } from '../health/vitals.js';
 import {
   AliveRecord,
@@ -46,11 +46,11 @@ import { Member, type MemberOptions } from './member.js';
 import { Outsiders } from './outsiders.js';
 import { PermanentRecords, type Revised } from './permanent.js';
 import { ChangeProgress, type RebalanceStatus, type Snapshot } from './progress.js';
-import { Refusals } from './refusals.js';
 import { isRelieved, reliefMsMax } from './relief.js';
 import { Restorer } from './restorer.js';
 import { StopPermit } from './stop-permit.js';
 import { succession } from './succession.js';
+import { Suspicions } from './suspicions.js';
 import { WaysOut } from './ways-out.js';
 
 /** Lease TTLs before a member that was never seen can be declared dead; the grace period if it never started. */
@@ -66,7 +66,10 @@ const ADOPT_MS_MAX = 2_000;
 
 export interface ControlOptions
   extends FailureTimeouts,
-    Pick<MemberOptions, 'name' | 'incarnation' | 'membersMax' | 'rfMax' | 'features' | 'demotesSlowNodes'> {
+    Pick<
+      MemberOptions,
+      'name' | 'incarnation' | 'membersMax' | 'rfMax' | 'features' | 'demotesSlowNodes' | 'suspectAfterMs'
+    > {
   readonly number: number;
   /** The replication factor when the node started. */
   readonly rf: number;
@@ -80,7 +83,7 @@ export class ControlPlane {
   readonly loneWrites: LoneWrites;
   readonly #leases: Leases;
   readonly #prober: Prober;
-  readonly #refusals: Refusals;
+  readonly #suspicions: Suspicions;
   readonly #cutOff: CutOff;
   readonly #waysOut: WaysOut;
   readonly #restorer: Restorer;
@@ -132,8 +135,10 @@ export class ControlPlane {
       mayCoordinate: () => this.isMember,
       onLease: (hasLease) => this.#onLease(hasLease),
     });
-    this.#refusals = new Refusals(env, {
+    this.#suspicions = new Suspicions(env, {
       self: options.name,
+      ttlMs: options.ttlMs,
+      links: () => this.#links,
       member: this.member,
       alive: this.#leases.alive,
       presentMember: (name) => this.#presentMember(name),
@@ -165,7 +170,7 @@ export class ControlPlane {
     if (this.#timer !== undefined) this.env.clearTimer(this.#timer);
     this.#timer = undefined;
     this.#restorer.close();
-    this.#refusals.close();
+    this.#suspicions.close();
     this.member.close(done);
   }
 
@@ -285,7 +290,7 @@ export class ControlPlane {
     this.member.vitals = this.#vitals.look(report.links, areVitalsWanted, this.env.monoMs());
     this.member.report(report);
     // A node that fences counts on its lease for the whole TTL, so nobody may end it earlier.
-    if (!this.options.isFencing) this.#refusals.onLostPeers(report.lostPeers);
+    if (!this.options.isFencing) this.#suspicions.onReport(report);
   }
 
   /** A worker got a view from a peer. It may come before the registry's watch reports it, or while that is down. */
@@ -350,7 +355,8 @@ export class ControlPlane {
     const isOurs = [undefined, this.#topology.cluster].includes(parsed.data?.cluster);
     if (parsed.success && isOurs && !parsed.data.isStarting) this.#leases.leased(parsed.data, this.env.monoMs());
     else if (parsed.success || value === undefined) this.#leases.lapsed(name, this.env.monoMs());
-    this.#refusals.onAlive(name, revision);
+    this.#suspicions.onAlive(name, revision);
+    if (name === this.options.name && value === undefined) this.member.checkLease();
   }
 
   #presentMember(name: string): MemberRecord | undefined {
@@ -540,6 +546,8 @@ export class ControlPlane {
     const hasLease = this.alive.has(name);
     if (hasLease && this.#presentMember(name) === undefined) return { timeoutMs: UNMEASURED_PROBE_MS, tries: 1 };
     const link = this.member.copies.links.find(({ peer }) => peer === name);
+    const isOverruled = !hasLease && this.options.suspectAfterMs !== undefined && this.#suspicions.wasSuspected(name);
+    if (isOverruled) return { timeoutMs: lastProbeMs(link), tries: 1 };
     const timeoutMs = link === undefined || link.state === 'silent' ? PROBE_MS_MIN : probeMs(link, this.options.ttlMs);
     return { timeoutMs, tries: !hasLease && isSilentToMost(name, this.#links) ? 1 : 2 };
   }

@@ -17,6 +17,9 @@ export const confirmationMs = (leaseMs: number): number => silenceMs(leaseMs) / 
 /** For each round trip of a probe. */
 export const probeMs = ({ rtoMs }: Timing, leaseMs: number): number => between(PROBE_MS_MIN, 2 * rtoMs, leaseMs / 2);
 
+/** For a member that has not rebutted a suspicion, and so has had its time. It may have woken just now. */
+export const lastProbeMs = (link: Timing | undefined): number => between(50, 2 * (link?.rtoMs ?? 0), PROBE_MS_MIN);
+
 /** For a single probe without a measurement, as of a node that wants in. Failovers wait behind it. */
 export const UNMEASURED_PROBE_MS = 2 * PROBE_MS_MIN;
 

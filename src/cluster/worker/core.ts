@@ -11,9 +11,9 @@
  *
  * No clock, no socket, no promise: see env.ts. No request waits for this code.
  */
-import { Opcode, Status, textFrame } from '../../protocol/index.js';
+import { leaseMsOf, Opcode, Status, textFrame } from '../../protocol/index.js';
 import type { ControlFrame, FeedDial } from '../../store/index.js';
-import type { TopologyView } from '../records.js';
+import { mayBeAsked, type TopologyView } from '../records.js';
 import { respondToCensus } from './census.js';
 import { Clocks } from './clocks.js';
 import { logForfeit } from './drops.js';
@@ -117,8 +117,8 @@ export class WorkerCore {
     this.#throttle(view);
     this.#maintenance.pace.adopt(view.rebalance);
     this.#topologies.known(view.epoch);
+    this.#forwarding.adopt(view.members, leaseMsOf(view.failoverMs, this.env.onPartition === 'fence'));
     this.#peers.adopt(view.members);
-    this.#forwarding.adopt(view.members);
     this.feeds.adopt(view.members);
     this.forwarder.review();
     if (isNewEpoch && this.#isRebalancing) this.#ticks.hurry();
@@ -232,6 +232,10 @@ export class WorkerCore {
     this.#pulls.tick();
     const isMaintenanceBusy = this.#maintenance.tick();
     if (isMaintenanceBusy || this.#mayHaveWork()) this.#ticks.noticeActivity();
+  }
+
+  isAbsent(number: number): boolean {
+    return this.topology?.members.some((member) => member.number === number && mayBeAsked(member)) === false;
   }
 
   get unreachable(): readonly string[] {

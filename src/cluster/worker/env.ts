@@ -56,6 +56,8 @@ export interface ClusterReport
   readonly stalling?: readonly string[];
   /** Names of the members whose link has ended, and is not open again. */
   readonly lostPeers: readonly string[];
+  /** The members that owe a response and send nothing, and for how long. */
+  readonly silences?: readonly { readonly name: string; readonly ms: number }[];
 }
 
 export const NO_REPORT: ClusterReport = {

@@ -5,6 +5,8 @@
  *
  * A worker has none until start(). It dials a member only while their link is up, because the link says whether the
  * member's release can forward. A connection outlives the link: closing it would leave the writes under way in doubt.
+ * For the same reason it outlives a quick failover, until the member's lease would have lapsed: a member that was only
+ * paused then refuses those writes, and they go to the next leader.
  * A node that has left the list has no links. It dials every member, because its clients stay until it ends.
  */
 import { backoffMs, Feature, Role } from '../../protocol/index.js';
@@ -30,7 +32,7 @@ interface Target {
   isDialling: boolean;
   failures: number;
   dialAtMs: number;
-  /** Finite once the member has left the list. */
+  /** Finite once the member has left the list, or is away. */
   closeAtMs: number;
 }
 
@@ -52,12 +54,13 @@ export class Forwarding {
 
   reach(number: number): Reach {
     const target = this.#targets.get(number);
-    if (target === undefined) return 'down';
+    if (target === undefined || !mayBeAsked(target.member)) return 'down';
     if (target.connection !== undefined) return 'connected';
     return this.peers.linkTo(number)?.has(Feature.FORWARD) === false ? 'old' : 'pending';
   }
 
-  adopt(members: readonly TopologyMember[]): void {
+  /** Called while the links of the last epoch are still up. */
+  adopt(members: readonly TopologyMember[], leaseMs = 0): void {
     this.#members = members;
     if (!this.#isStarted) return;
     const listed = new Set(members.map(({ number }) => number));
@@ -65,7 +68,7 @@ export class Forwarding {
       if (!listed.has(number)) target.closeAtMs = Math.min(target.closeAtMs, this.env.monoMs() + LINGER_MS);
     }
     for (const member of members) {
-      if (!mayBeAsked(member)) this.#drop(member.number);
+      if (!mayBeAsked(member)) this.#retire(member, leaseMs);
       else if (member.number !== this.env.self.number) this.#keep(member);
     }
     this.tick();
@@ -120,6 +123,7 @@ export class Forwarding {
   }
 
   #dial(target: Target): void {
+    if (!mayBeAsked(target.member)) return;
     const isMember = this.#members.some(({ number }) => number === this.env.self.number);
     if (isMember && this.peers.linkTo(target.member.number)?.has(Feature.FORWARD) !== true) return;
     if (!isMember && (target.member.isResting === true || target.closeAtMs !== Infinity)) return;
@@ -127,10 +131,19 @@ export class Forwarding {
     this.env.dial(target.member, Role.FORWARDER);
   }
 
+  #retire(member: TopologyMember, leaseMs: number): void {
+    const target = this.#targets.get(member.number);
+    if (target === undefined || !mayBeAsked(target.member)) return;
+    const { connection, waitedMs } = this.env.native.readLink(member.number);
+    const isSilent = connection >= 0 && waitedMs > 0;
+    Object.assign(target, { member, closeAtMs: this.env.monoMs() + (isSilent ? leaseMs - waitedMs : 0) });
+  }
+
+  /** Requests from before an absence may have been repeated, and must not arrive when the member leads again. */
   #keep(member: TopologyMember): void {
     const known = this.#targets.get(member.number);
     const fresh = { member, connection: undefined, isDialling: false, failures: 0, dialAtMs: 0 };
-    const hasMoved = known?.member.address !== member.address;
+    const hasMoved = known?.member.address !== member.address || !mayBeAsked(known.member);
     if (hasMoved) this.#drop(member.number);
     this.#targets.set(member.number, { ...fresh, ...(!hasMoved && known), member, closeAtMs: Infinity });
   }

@@ -29,6 +29,7 @@ import { Pace } from './pace.js';
 import type { PullResponse } from './peer-frames.js';
 import type { Peers } from './peers.js';
 import { Recovery } from './recovery.js';
+import { SilentPeers } from './silent-peers.js';
 import { countSlots, eitherBits, isNoSlot, noSlots, withoutBits } from './slot-bits.js';
 import { SlotSets, type Survey } from './survey.js';
 
@@ -42,6 +43,7 @@ export class MaintenanceWorker {
   readonly pace: Pace;
   readonly digests: Digests;
   readonly #links: LinkMeters;
+  readonly #silent: SilentPeers;
   readonly #holdings: Holdings;
   readonly #failovers: FailoverRunner;
   readonly #fetches: Fetches;
@@ -82,6 +84,7 @@ export class MaintenanceWorker {
     this.#refusals = env.arena.refusals();
     this.#dropCount = env.native.drops();
     this.#links = new LinkMeters(env);
+    this.#silent = new SilentPeers(env, this.#links);
     this.pace = new Pace(env);
     this.#holdings = new Holdings(env, heartbeats);
     this.digests = new Digests(env, peers, this.#holdings);
@@ -136,7 +139,8 @@ export class MaintenanceWorker {
     const isNews = this.#noticeRole();
     const before = this.#surveyed;
     if (this.#isAtWork()) this.#work();
-    return isNews || this.#surveyed !== before || this.#drops.isDue || this.#isUnsettled;
+    const isPeerLate = this.#sinceMs !== undefined && this.#silent.isAnyLate;
+    return isNews || this.#surveyed !== before || this.#drops.isDue || this.#isUnsettled || isPeerLate;
   }
 
   /** Peers have responded, or declared slots in sync. That may allow the next step, or a report. */
@@ -209,6 +213,7 @@ export class MaintenanceWorker {
     this.#tellOfMissedClears();
     this.#dropped.tell();
     this.#links.tick(this.#view as TopologyView);
+    this.#silent.tick(this.#view as TopologyView);
     this.#failovers.tick(this.#survey());
     this.#recovery.tick(this.#survey());
     this.#merges.tick(this.#survey(), this.#recovery.dropping);
@@ -286,7 +291,9 @@ export class MaintenanceWorker {
       ...standingOf(survey, this.env.self.number, this.heartbeats),
     };
     const lostPeers = this.#lostPeers(survey.layout.view);
-    const { faults, all } = this.#links;
+    const { silences } = this.#silent;
+    const { all } = this.#links;
+    const faults = { ...this.#links.faults, ...(silences.length > 0 && { silences }) };
     const awaited = JSON.stringify([standing, handOvers === 0, lostPeers, faults, all.map(({ state }) => state)]);
     if (awaited === this.#reported && nowMs < this.#reportAtMs) return;
     this.#reported = awaited;

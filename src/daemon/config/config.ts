@@ -10,6 +10,7 @@ import { hostname } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
 import { NodeName } from '../../cluster/index.js';
+import { SILENT_MS_MIN } from '../../cluster/worker/silent-peers.js';
 import { formatHostPort, isLoopback, isWildcard, parseHostPort } from '../../formats/addresses.js';
 import { pastedNote } from '../../formats/pasted.js';
 import { isOneEditApart, suggestionFor } from '../../formats/spelling.js';
@@ -40,6 +41,9 @@ const LEASE_MS_MIN = 1_000;
 const LEASE_MS_MAX = 60_000;
 /** The default with Kubernetes as the registry, whose API server sends each renewal to every node. */
 const KUBERNETES_LEASE_MS = 10_000;
+const LEASE_MS = 3_000;
+/** Three periods of a CPU quota, and more than TCP's first retransmission. */
+const SUSPECT_AFTER_MS = 300;
 /** The slow log keeps a duration in 32 bits of microseconds. */
 const SLOW_MS_MAX = 3_600_000;
 /** A worker serves no other request while it runs a script. */
@@ -125,6 +129,7 @@ const schema = z.object({
   leaseTtl: duration
     .pipe(z.number().min(LEASE_MS_MIN, 'is less than 1s').max(LEASE_MS_MAX, 'is more than 1m'))
     .prefault('3s'),
+  suspectAfter: duration.pipe(z.number().min(SILENT_MS_MIN, `is less than ${SILENT_MS_MIN}ms`)).optional(),
   grace: duration.prefault('30s'),
   rejoinWindow: duration.prefault('10m'),
   rebalanceRate: size.prefault('0'),
@@ -194,7 +199,9 @@ const HELP: Readonly<Record<Spelling, string>> = {
   weight: 'W  share of the slots relative to other nodes (default: 1)',
   rf: `N  replication factor, at most ${RF_MAX}, the same on all nodes; see henge rf (default: 2)`,
   onPartition: 'serve|fence  when the registry is unreachable: keep serving, or refuse writes (default: serve)',
-  leaseTtl: "TIME  TTL of the node's lease; failover starts when it expires (default: 3s; 10s with kubernetes:NAME)",
+  leaseTtl: "TIME  TTL of the node's lease; failover starts by its end (default: 3s; 10s with kubernetes:NAME)",
+  suspectAfter:
+    'TIME  silence after which the node fails over, unless it objects (default: 300ms; none with a raised --lease-ttl)',
   deadTimeout: 'TIME  time after which a node that is down counts as dead and is re-replicated (default: 30s)',
   grace: 'TIME  alias of --dead-timeout',
   rejoinWindow: 'TIME  replaces --dead-timeout after a graceful shutdown of a node with an --arena (default: 10m)',
@@ -493,4 +500,11 @@ export function describeConfig({ config, sources }: LoadedConfig): string {
   });
   const width = Math.max(...lines.map(({ setting }) => setting.length));
   return lines.map(({ setting, source }) => `${setting.padEnd(width)}  # ${source}\n`).join('');
+}
+
+/** Undefined: others wait for the node's lease. An operator who has raised that wants to ride out pauses. */
+export function suspectAfterMsOf({ suspectAfter, leaseTtl, registry }: Config): number | undefined {
+  const isRaised = leaseTtl > (registry.startsWith('kubernetes:') ? KUBERNETES_LEASE_MS : LEASE_MS);
+  const ms = suspectAfter ?? (isRaised ? leaseTtl : SUSPECT_AFTER_MS);
+  return ms < leaseTtl ? ms : undefined;
 }

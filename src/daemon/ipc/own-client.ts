@@ -42,7 +42,8 @@ export async function connectTo(
     (() => ({ ...(isForServersOnly(pems.cert) ? { ca: pems.ca } : pems), checkServerIdentity: () => undefined }));
   // The seed is this node, which reaches no more members than this client does.
   const forward = isForwarded ? 'always' : 'never';
-  return Henge.connect({ seeds: [seed], forward, name, tls, ...credentials, ...more });
+  // Its callers hear of a failed delete, and repeat it themselves.
+  return Henge.connect({ seeds: [seed], forward, name, tls, lateDeletes: false, ...credentials, ...more });
 }
 
 export class OwnClient {

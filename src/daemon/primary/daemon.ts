@@ -47,7 +47,7 @@ import { allocateRest } from '../arena/allocation.js';
 import { pidRecordOf } from '../arena/pid-file.js';
 import { ownCredentials } from '../auth/authenticator.js';
 import { Certificates } from '../auth/certificates.js';
-import { type Config, ConfigError } from '../config/config.js';
+import { type Config, ConfigError, suspectAfterMsOf } from '../config/config.js';
 import { announce, type Ports, withPorts } from '../config/ports.js';
 import { ledValueBytesMaxOf } from '../config/value-limit.js';
 import { readLoads, readMemories, readPresent } from '../http/figures.js';
@@ -182,6 +182,7 @@ export class Daemon implements NodeState {
         features: [...featuresOf(config), valueFeatureOf(ledValueBytesMaxOf(config, arena))],
         isFencing: config.onPartition === 'fence',
         ttlMs: config.leaseTtl,
+        suspectAfterMs: suspectAfterMsOf(config),
         graceMs: config.grace,
         rejoinWindowMs: config.rejoinWindow,
         demotesSlowNodes: config.demoteSlowNodes,

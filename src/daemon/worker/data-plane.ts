@@ -28,6 +28,8 @@ const DRAIN_MS_MAX = 5_000;
 const RESPONSE_MS_MAX = 12_000;
 /** How long the other workers of the node may take to end their feeds. */
 const FEEDS_MS_MAX = 3_000;
+/** A node that has left the cluster, and still forwards, closes its connection within this time. */
+const ABSENT_MS_MAX = 1_000;
 /** How often drain() checks whether clients have left. */
 const LOOK_MS = 5;
 const NOTHING = Buffer.alloc(0);
@@ -41,6 +43,8 @@ export interface DataPlaneOptions extends EngineOptions {
   readonly redis: Pick<RedisPort, 'login'>;
   /** How long drain() waits for clients that stand still. */
   readonly farewellMs: number;
+  /** Whether this node is away without resting, or is no member. */
+  readonly isAbsent: (nodeNumber: number) => boolean;
 }
 
 export class DataPlane {
@@ -123,11 +127,20 @@ export class DataPlane {
     const isNoneOutstanding = await until(() => this.parts.native.waiting() === 0, LOOK_MS, RESPONSE_MS_MAX);
     if (isNoneOutstanding) this.parts.control.feed.sayFarewell();
     else this.parts.native.sayFarewell(NOTHING);
+    const saidAtMs = performance.now();
     const haveLeft = (): boolean => {
+      if (performance.now() - saidAtMs >= ABSENT_MS_MAX) this.#hangUpOnAbsent();
       const { clients, forwarders } = this.parts.native.connections();
       return clients + forwarders === 0;
     };
     return until(haveLeft, LOOK_MS, this.parts.farewellMs);
+  }
+
+  /** A dead machine never closes its connections. */
+  #hangUpOnAbsent(): void {
+    for (const [connection, { node }] of this.#guests) {
+      if (node !== undefined && this.parts.isAbsent(node)) this.parts.native.hangUp(connection);
+    }
   }
 
   #onControl(frame: ControlFrame): void {

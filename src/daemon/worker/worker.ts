@@ -152,6 +152,7 @@ class NodeWorker {
       idleTimeoutMs: config.idleTimeout,
       keepsIdleRedis: config.keepsIdleRedis,
       farewellMs: config.farewell,
+      isAbsent: (number) => this.#core.isAbsent(number),
       certificates: this.#certificates,
     });
     if (users !== undefined) users.onChanged = () => this.#plane.dismissRevoked(users);

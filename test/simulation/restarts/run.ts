@@ -94,6 +94,8 @@ class Restarts {
   >();
   readonly #destroyedAtMs = new Map<number, number>();
   #client: SimClient | undefined;
+  /** The client delivers a failed delete to its leader, also without a quorum. */
+  #hasFailedDeletes = false;
 
   constructor(
     private readonly world: World,
@@ -222,6 +224,7 @@ class Restarts {
     );
     for (const [at, { state, value }] of writes.entries()) {
       if (ends[at]?.outcome === 'unknown') state.values = [OLD, value];
+      this.#hasFailedDeletes ||= value === undefined && ends[at]?.outcome === 'unknown';
       if (ends[at]?.outcome !== 'ok') continue;
       Object.assign(state, { values: [value], writtenAtMs: beganMs });
       this.counts['writes acknowledged']++;
@@ -241,7 +244,8 @@ class Restarts {
     for (const slot of this.#slots) {
       const voters = layout.votersIn(slot);
       const holders = nodes.filter(({ isUp, member }) => isUp && voters.includes(member.number));
-      if (holders.length === 0 || (this.#ack === 'quorum' && voters.length < layout.quorum)) continue;
+      const needsQuorum = this.#ack === 'quorum' && !this.#hasFailedDeletes;
+      if (holders.length === 0 || (needsQuorum && voters.length < layout.quorum)) continue;
       const name = `${slot} ${holders.map(({ identity }) => identity.incarnation)}`;
       this.#replicaSets.set(name, { slot, untilMs: schedule.nowMs, holders: new Set(holders) });
     }
@@ -257,6 +261,7 @@ class Restarts {
   /** A new client has no pauses left from nodes that were down. */
   async #connect(): Promise<void> {
     if (this.#client !== undefined) await this.#callAll([0], (henge) => henge.close());
+    this.#hasFailedDeletes = false;
     this.#client = new SimClient(this.world, 'app', this.random.fork(), DEADLINE_MS);
     await this.#wait(LOOK_MS);
   }

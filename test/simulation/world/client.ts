@@ -74,10 +74,15 @@ export class SimClient {
     const options = { ...own, seeds, name, deadlineMs: mutations.has('noDeadline') ? NO_DEADLINE_MS : deadlineMs };
     this.application = application;
     world.applications.push(application);
+    world.clients.push(this);
     this.#henge = application.run(
       () => new Henge({ ...options, ...(forward === 'always' && { forward }) }, makeRouter),
     );
     this.#henge.on('forwarding', () => world.sometimes(true, 'a client forwarded for a node that it cannot reach'));
+  }
+
+  get lateDeletes(): number {
+    return Henge.partsOf(this.#henge).lateDeletes.counts.waiting;
   }
 
   /** Tells of invalidations that only the leaders have. */

@@ -16,6 +16,7 @@ import {
   TopologyRecord,
   type TopologyView,
 } from '../../../src/cluster/index.js';
+import { Feature, type Offer, OWN_OFFER } from '../../../src/protocol/index.js';
 import type { NativeArena } from '../../../src/store/index.js';
 import { impatient } from './health-mutations.js';
 import { type InstallOptions, install, mutatedPut, mutatedView } from './mutations.js';
@@ -40,12 +41,14 @@ export interface ControlledWorld
   extends Pick<SimWorld, 'mutations' | 'schedule' | 'registry' | 'violation' | 'probe' | 'connects' | 'beginRelaying'> {
   readonly options: Pick<
     WorldOptions,
-    'rf' | 'onPartition' | 'ttlMs' | 'graceMs' | 'region' | 'hasQuotas' | 'demotesSlowNodes'
+    'rf' | 'onPartition' | 'ttlMs' | 'graceMs' | 'region' | 'hasQuotas' | 'demotesSlowNodes' | 'suspectAfterMs'
   >;
+  readonly seed?: number;
 }
 
 /** The node that the process runs on. */
 export interface Host {
+  readonly offer?: Offer;
   readonly slowedWrites: number;
   setIrreplaceable?(names: readonly string[]): void;
   readonly world: ControlledWorld;
@@ -235,6 +238,7 @@ export class ControlProcess {
         demotesSlowNodes: node.world.options.demotesSlowNodes ?? true,
         isFencing: node.world.options.onPartition === 'fence',
         ttlMs: node.world.options.ttlMs,
+        suspectAfterMs: suspectAfterMsOf(node),
         graceMs: node.world.options.graceMs,
         rejoinWindowMs: REJOIN_WINDOW_MS,
       },
@@ -395,7 +399,8 @@ export class ControlProcess {
               { lease: id, key, value: value as { incarnation?: string } },
               this.#guarded((revision) => {
                 if (typeof revision === 'number') held.set(key, revision);
-                then(revision === 'unreachable' ? undefined : revision !== false);
+                if (revision === 'ended') end();
+                then(typeof revision === 'string' ? undefined : revision !== false);
               }),
             ),
           heldRevision: (key) => (isOver ? undefined : held.get(key)),
@@ -416,4 +421,10 @@ export class ControlProcess {
 function recordOf(key: string, stored: Stored | undefined): RegistryRecord {
   if (stored === undefined) return { key: key as RecordKey, revision: 0, value: undefined };
   return { key: key as RecordKey, revision: stored.revision, value: stored.value };
+}
+
+/** Older nodes have none, and every fourth world waits for leases. */
+function suspectAfterMsOf({ world, offer = OWN_OFFER }: Host): number | undefined {
+  const { suspectAfterMs = (world.seed ?? 2) % 4 === 2 ? Infinity : 300, ttlMs } = world.options;
+  return suspectAfterMs < ttlMs && (offer.features & Feature.REPEATS) !== 0 ? suspectAfterMs : undefined;
 }

@@ -74,7 +74,9 @@ export class SimNode implements Machine {
       olderNodes = new Random(world.seed ^ 0x01de2).pick(OLDER_NODES),
     } = world.options;
     const isOlder = olderNodes === 'all' || (olderNodes === 'some' && (member.number + world.seed) % 2 === 0);
-    this.offer = isOlder ? { ...OWN_OFFER, features: OWN_OFFER.features & ~Feature.ORDER } : OWN_OFFER;
+    this.offer = isOlder
+      ? { ...OWN_OFFER, features: OWN_OFFER.features & ~(Feature.ORDER | Feature.REPEATS) }
+      : OWN_OFFER;
     this.#clock = {
       offsetMs: random.between(-clockOffsetMsMax, clockOffsetMsMax),
       drift: 1 + random.between(-clockDriftMax, clockDriftMax),

@@ -32,6 +32,8 @@ export interface WorldOptions {
   readonly workers: number;
   readonly onPartition: 'serve' | 'fence';
   readonly ttlMs: number;
+  /** As `--suspect-after`; Infinity: none. Default: the seed decides. */
+  readonly suspectAfterMs?: number;
   readonly graceMs: number;
   readonly memoryBytes: number;
   /** Large memories need larger regions than the small ones of most worlds. */

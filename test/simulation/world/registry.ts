@@ -138,18 +138,17 @@ export class RegistryModel {
 
   /**
    * Holds a key with a lease. Returns false if another living lease holds it, unless that one has the same incarnation.
-   * A lease that has ended gets an error, as if the registry were out of reach.
    */
   hold(
     host: string,
     request: { lease: number; key: string; value: { readonly incarnation?: string } },
-    done: (createRevision: number | false | 'unreachable') => void,
+    done: (createRevision: number | false | 'ended' | 'unreachable') => void,
   ): void {
     const { lease, key, value } = request;
     this.#ask(
       host,
       () => {
-        if (!this.#leases.has(lease)) return 'unreachable' as const;
+        if (!this.#leases.has(lease)) return 'ended' as const;
         const held = this.#records.get(key);
         const heldFor = (held?.value as { incarnation?: string } | undefined)?.incarnation;
         const isOther = held !== undefined && held.lease !== lease;

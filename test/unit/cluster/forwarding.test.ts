@@ -14,12 +14,14 @@ const NOTHING = Buffer.alloc(0);
 /** The node a, with a link to b that has these features. */
 function worker(features = FEATURES) {
   const world = { nowMs: 0, isLinked: true, dials: 0, hungUp: [] as number[], timers: [] as (() => void)[] };
+  const reading = { connection: 1, waitedMs: 0 };
   const responses: (readonly [number, string])[] = [];
   const env = {
     self: A,
     native: {
       forwardUp: () => true,
       forward: () => {},
+      readLink: () => reading,
       hangUp: (connection: number) => world.hungUp.push(connection),
       respond: (_: number, frame: Buffer) => responses.push([frame.readUInt8(4), `${readResponse(frame, 0).value}`]),
     },
@@ -40,7 +42,7 @@ function worker(features = FEATURES) {
     const frame = { connection: 9, nodeNumber: 0, requestId: 1, opcode: Opcode.FORWARD };
     return forwarder.take({ ...frame, extras: NOTHING, key: Buffer.from(name), value: NOTHING }, client);
   };
-  return { world, forwarding, forwarder, responses, pass, ask };
+  return { world, reading, forwarding, forwarder, responses, pass, ask };
 }
 
 function connected() {
@@ -132,6 +134,16 @@ test('a node that has left the list dials a member that joins afterwards, withou
 test.for<Partial<TopologyMember>>([{ state: 'away' }, { address: 'b:2' }])('a connection ends at %j', (change) => {
   const { world, forwarding } = connected();
   forwarding.adopt([A, { ...B, ...change }]);
+  expect(world.hungUp).toEqual([7]);
+});
+
+test('a silent member that goes early may respond until its lease would have lapsed', () => {
+  const { world, reading, forwarding, pass } = connected();
+  reading.waitedMs = 500;
+  forwarding.adopt([A, { ...B, state: 'away' }], 3_000);
+  pass(2_400);
+  expect([world.hungUp, forwarding.reach(B.number)]).toEqual([[], 'down']);
+  pass(100);
   expect(world.hungUp).toEqual([7]);
 });
 

@@ -88,6 +88,7 @@ function serve({ clientsMax = 10, workers = 1, farewellMs = 5_000, onResponses =
         clientsMax,
         idleTimeoutMs: 0,
         farewellMs,
+        isAbsent: () => false,
       }),
   );
   let port = 0;

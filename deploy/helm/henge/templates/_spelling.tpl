@@ -15,7 +15,7 @@ the two kinds apart, nor name the value that was meant.
     serviceMonitorAnnotations: monitorAnnotations }
 settings:
   keys: [name, listen, advertise, unix, http, advertiseHttp, redis, redisAck, registry, memory, maxValue, maxProtected,
-    regionLog, workers, zone, weight, rf, onPartition, leaseTtl, deadTimeout, grace, rejoinWindow, rebalanceRate,
+    regionLog, workers, zone, weight, rf, onPartition, leaseTtl, suspectAfter, deadTimeout, grace, rejoinWindow, rebalanceRate,
     drainOnStop, shutdownTimeout, farewell, arena, secretFile, users, tlsCert, tlsKey, tlsCa, tlsClientAuth, trustLocal,
     maxConnections, idleTimeout, io, slowThreshold, logLevel, insecure, config, kubernetesAccount,
     scripts, scriptTimeout, luaLibrary, demoteSlowNodes, throttleWrites, quotaFile,

@@ -47,7 +47,11 @@ export class DirectoryLease extends RecordLease {
     return { revision: newest?.revision ?? 0, lease: isAlive ? lease : undefined, value };
   }
 
-  protected write(key: RecordKey, value: unknown, revision: Revision): Promise<Revision | undefined> {
+  protected async write(key: RecordKey, value: unknown, revision: Revision): Promise<Revision | undefined> {
+    if (!this.leases.isNamed(this.id, this.file)) {
+      this.lose();
+      return undefined;
+    }
     return this.records.publish(key, { lease: this.id, value }, revision, () => Promise.resolve(true));
   }
 

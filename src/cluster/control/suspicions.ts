@@ -1,13 +1,17 @@
 /**
- * Ends the lease of a killed node early, so that failover does not wait for its TTL (docs/internals/replication.md,
- * rule 27).
+ * Ends the lease of a killed or silent node early, so that failover does not wait for its TTL
+ * (docs/internals/replication.md, rule 27).
  *
- *   link lost ─▶ port refuses ─▶ named in `suspects` ─▶ no rebuttal ─▶ port still refuses ─▶ lease ended
+ *   link lost, port refuses ─┬─▶ named in `suspects` ─▶ no rebuttal ─▶ still refuses, or silent ─▶ lease ended
+ *   link silent ─────────────┘
  *
- * A refused connection does not prove a death: a firewall may reject it, the only worker may be restarting, or the node
+ * Neither sign proves a death: a firewall may reject or drop packets, the only worker may be restarting, or the node
  * may listen elsewhere by now. In all these cases a primary process runs and reaches the registry. So a witness first
  * names the suspect in its own alive record. A living suspect sees that and rewrites its record, which keeps its lease.
  * The lease is ended only if the suspect's record is still the version that the witness knew.
+ *
+ * A paused node cannot object, so silence has further conditions (early-failover.ts). And each time that a silent node
+ * turns out to live, its witnesses double their patience with it.
  *
  * This decides nothing about the topology. The coordinator treats the lease like one that lapsed, and probes the node
  * itself. The coordinator's record is held by the same lease, so a killed coordinator is replaced as quickly.
@@ -18,6 +22,9 @@
 import { PROBE_MS_MIN } from '../health/timeouts.js';
 import { type AliveRecord, aliveKey, type MemberRecord } from '../records.js';
 import type { Revision } from '../registry.js';
+import type { ClusterReport } from '../worker/env.js';
+import type { Links } from './cut-off.js';
+import { areCopiesInSync, isOnlySuspect } from './early-failover.js';
 import type { ControlEnv } from './env.js';
 import type { Member } from './member.js';
 
@@ -31,8 +38,15 @@ const REBUTTAL_MS = 150;
 /** A rebuttal takes as long as the suspicion took: a write and a watch. It is given twice that. */
 const REGISTRY_DELAYS = 2;
 
-export interface RefusalsParts {
+/** A node that was not suspected for so long gets the usual patience again. */
+const FORGIVEN_MS = 600_000;
+/** A suspect's lease ends within this time, or not for that suspicion. */
+const CONCLUDED_MS = 2_000;
+
+export interface SuspicionsParts {
   readonly self: string;
+  readonly ttlMs: number;
+  readonly links: () => Links;
   readonly member: Pick<Member, 'suspect' | 'rebut'>;
   /** The alive record of every node that has a lease. */
   readonly alive: ReadonlyMap<string, AliveRecord>;
@@ -43,6 +57,8 @@ export interface RefusalsParts {
 /** One outage of the link to a peer. It leads to at most one suspicion, so a lasting firewall rule costs no more. */
 interface Outage {
   readonly name: string;
+  /** `lost`: the link has ended. A silence is `watched` until it is long enough, and then `judged`. */
+  kind: 'lost' | 'watched' | 'judged';
   suspicion?: Suspicion | undefined;
 }
 
@@ -54,38 +70,84 @@ interface Suspicion {
   isPublished: boolean;
 }
 
-export class Refusals {
+export class Suspicions {
   readonly #outages = new Map<string, Outage>();
   /** Revision of each alive record. */
   readonly #revisions = new Map<string, Revision>();
+  /** When this node last suspected each member for silence, and how often that was in vain. */
+  readonly #records = new Map<string, { readonly atMs: number; vain: number; isOpen: boolean }>();
+  /** When any node was last seen to suspect each member. */
+  readonly #namedAtMs = new Map<string, number>();
 
   constructor(
     private readonly env: ControlEnv,
-    private readonly parts: RefusalsParts,
+    private readonly parts: SuspicionsParts,
   ) {}
 
-  /** Takes the peers whose links have ended and could not be opened again. */
-  onLostPeers(names: readonly string[]): void {
+  /** Takes the peers whose links have ended and could not be opened again, and those that are silent. */
+  onReport({ lostPeers, silences = [] }: Pick<ClusterReport, 'lostPeers' | 'silences'>): void {
     for (const outage of this.#outages.values()) {
-      if (names.includes(outage.name)) continue;
-      this.#outages.delete(outage.name);
+      const { name, kind } = outage;
+      if (kind === 'lost' ? lostPeers.includes(name) : silences.some((one) => one.name === name)) continue;
+      this.#outages.delete(name);
       this.#withdraw(outage);
+      if (kind === 'judged' && !lostPeers.includes(name)) this.#noteLife(name);
     }
-    for (const name of names) {
+    for (const name of lostPeers) {
       if (this.#outages.has(name) || !this.#isWitnessOf(name)) continue;
-      const outage = { name };
+      const outage: Outage = { name, kind: 'lost' };
       this.#outages.set(name, outage);
       this.#examine(outage, PROBE_TRIES);
     }
+    for (const { name, ms } of silences) this.#watch(name, ms, silences.length + lostPeers.length === 1);
+  }
+
+  /** Whether the member has just failed to rebut a suspicion. */
+  wasSuspected(name: string): boolean {
+    return this.env.monoMs() - (this.#namedAtMs.get(name) ?? Number.NEGATIVE_INFINITY) < CONCLUDED_MS;
+  }
+
+  /** If several peers are silent, the fault may be here. */
+  #watch(name: string, silentMs: number, isAlone: boolean): void {
+    const links = this.parts.links();
+    const isWatched = (): boolean => this.#isWitnessOf(name) && areCopiesInSync(links);
+    const outage = this.#outages.get(name) ?? { name, kind: isWatched() ? 'watched' : 'judged' };
+    this.#outages.set(name, outage);
+    if (outage.kind === 'lost') return;
+    if (!isAlone) this.#withdraw(outage);
+    const nowMs = this.env.monoMs();
+    const record = this.#records.get(name);
+    const vain = record !== undefined && nowMs - record.atMs < FORGIVEN_MS ? record.vain : 0;
+    const patienceMs = (links.alive.get(name)?.suspectAfterMs ?? Number.POSITIVE_INFINITY) * 2 ** vain;
+    if (outage.kind === 'judged' || silentMs < patienceMs || !isAlone || !isOnlySuspect(name, links)) return;
+    outage.kind = 'judged';
+    this.#records.set(name, { atMs: nowMs, vain, isOpen: true });
+    this.#raise(outage, this.#revisions.get(name) as Revision);
+  }
+
+  /** A member that needs longer than a lease to show a sign of life would have been replaced anyway. */
+  #noteLife(name: string): void {
+    const record = this.#records.get(name);
+    if (!record?.isOpen || !this.parts.alive.has(name)) return;
+    record.isOpen = false;
+    if (this.env.monoMs() - record.atMs < this.parts.ttlMs) record.vain++;
+  }
+
+  #raise(outage: Outage, revision: Revision): void {
+    this.env.log('suspect', { member: outage.name, ...(outage.kind !== 'lost' && { isSilent: true }) });
+    outage.suspicion = { revision, raisedAtMs: this.env.monoMs(), isPublished: false };
+    this.#publish();
   }
 
   /** Takes a version of an alive record; revision 0: the record is gone. */
   onAlive(name: string, revision: Revision): void {
+    if (this.#revisions.get(name) !== revision) this.#noteLife(name);
     this.#revisions.set(name, revision);
     const outage = this.#outages.get(name);
     if (outage?.suspicion !== undefined && outage.suspicion.revision !== revision) this.#withdraw(outage);
     const { self, alive, member } = this.parts;
     const suspects = alive.get(name)?.suspects ?? [];
+    for (const suspect of suspects) this.#namedAtMs.set(suspect, this.env.monoMs());
     if (name === self) for (const suspect of suspects) this.#awaitRebuttal(this.#outages.get(suspect));
     else if (suspects.includes(self)) member.rebut(name);
   }
@@ -107,9 +169,7 @@ export class Refusals {
     const revision = this.#revisions.get(outage.name);
     this.#probe(outage, (isRefused) => {
       if (isRefused && revision !== undefined && revision === this.#revisions.get(outage.name)) {
-        this.env.log('suspect', { member: outage.name });
-        outage.suspicion = { revision, raisedAtMs: this.env.monoMs(), isPublished: false };
-        this.#publish();
+        this.#raise(outage, revision);
       } else if (triesLeft > 1) {
         this.env.setTimer(PROBE_PAUSE_MS, () => this.#examine(outage, triesLeft - 1));
       }
@@ -122,13 +182,15 @@ export class Refusals {
     suspicion.isPublished = true;
     const waitMs = REBUTTAL_MS + REGISTRY_DELAYS * (this.env.monoMs() - suspicion.raisedAtMs);
     this.env.setTimer(waitMs, () => {
-      if (outage.suspicion === suspicion) this.#probe(outage, (isRefused) => this.#conclude(outage, isRefused));
+      if (outage.suspicion !== suspicion || this.#outages.get(outage.name) !== outage) return;
+      if (outage.kind === 'lost') this.#probe(outage, (isRefused) => this.#conclude(outage, isRefused));
+      else this.#conclude(outage, isOnlySuspect(outage.name, this.parts.links()));
     });
   }
 
-  #conclude(outage: Outage, isRefused: boolean): void {
+  #conclude(outage: Outage, isConfirmed: boolean): void {
     const { name, suspicion } = outage;
-    if (suspicion === undefined || !isRefused) {
+    if (suspicion === undefined || !isConfirmed) {
       this.#withdraw(outage);
       return;
     }

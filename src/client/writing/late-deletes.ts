@@ -1,0 +1,271 @@
+/**
+ * Delivers plain deletes that have failed in an outage. The app has changed its database by then, and can do nothing
+ * but log the error, so the old value would stay until it expires.
+ *
+ * A late delete tells its node when it was called, and the node spares what was written since
+ * (native/commands/repeats.h). So it may be sent at any time, and any number of times.
+ */
+
+import { Opcode, RequestFlag } from '../../protocol/index.js';
+import { type Slot, slotOf } from '../../ring/index.js';
+import { shown } from '../base/arguments.js';
+import { closedError, HengeError, wrongArgument } from '../base/errors.js';
+import type { Key } from '../base/key.js';
+import { eventLoop } from '../base/timers.js';
+import { Mark, ResultKind } from '../calls/call.js';
+import { firstTryBytes } from '../calls/doubt.js';
+import { Draft } from '../calls/request.js';
+import type { NodeLink } from '../connection/link.js';
+import type { ClockReading } from '../connection/node-clock.js';
+import type { KeyQueue } from '../order/key-queue.js';
+import type { KeyQueues } from '../order/key-queues.js';
+import { idOf } from '../order/key-table.js';
+import { copiesOf } from '../routing/quorum.js';
+import type { RequestRouter } from '../routing/request-router.js';
+import { reported } from './follow-ups.js';
+import type { Writes } from './writes.js';
+
+/** The option of a client for deletes that fail. */
+export interface LateDeleteOptions {
+  /** Whether the client delivers a plain delete later if it has failed in an outage. Default true. */
+  readonly lateDeletes?: boolean | undefined;
+}
+
+/** @throws HengeError INVALID_ARGUMENT */
+export function parseLateDeletes(option: unknown = true): boolean {
+  if (typeof option === 'boolean') return option;
+  throw wrongArgument(`lateDeletes must be true or false, not ${shown(option)}`);
+}
+
+/** Counts of keys whose deletes have failed. */
+export interface DeleteCounts {
+  /** The client has yet to deliver their deletes. */
+  readonly waiting: number;
+  /** Their deletes have run since. */
+  readonly delivered: number;
+  /** See the event `undeleted`. */
+  readonly givenUp: number;
+}
+
+/** The bounds of the backlog, which then takes some 40 MiB. */
+const KEYS_MAX = 100_000;
+const KEY_BYTES_MAX = 16 * 2 ** 20;
+const ROUND_MS = 100;
+/** Late deletes in flight to one node. The app's calls have just got it back too. */
+const BATCH_MAX = 256;
+const DEADLINE_MS = 2_000;
+/** A reading that was held up makes calls seem younger than they are, so the quickest of a few counts. */
+const READINGS = 2;
+
+interface DeleteCall {
+  readonly key: Key;
+  readonly flags: number;
+  readonly calledAt: number;
+  readonly sequence: number;
+  /** An earlier write of this client was open on the key. It may have run later than this call was made. */
+  readonly isBehind: boolean;
+}
+
+interface Debt extends DeleteCall {
+  readonly id: string;
+  /** The client's other calls on the key, if there were any when this one failed, and the last of those. */
+  readonly queue: KeyQueue | undefined;
+  readonly failedAfter: number;
+  /** Later writes than this are spared. Undefined until the earlier writes have ended. */
+  sparesAfter: number | undefined;
+  /** Too few copies were there for its level. */
+  isOnlyOnLeader: boolean;
+}
+
+interface LateDeleteParts {
+  readonly router: RequestRouter;
+  readonly queues: KeyQueues;
+  readonly writes: Writes;
+  readonly near: { forget(key: Key): void } | undefined;
+}
+
+export class LateDeletes {
+  readonly #bySlot = new Map<Slot, Map<string, Debt>>();
+  readonly #counts = { waiting: 0, delivered: 0, givenUp: 0 };
+  #keyBytes = 0;
+  readonly #busyLinks = new Set<NodeLink>();
+  /** Keys for the next event, by the message of their error. */
+  readonly #untold = new Map<string, Key[]>();
+  #endRounds: (() => void) | undefined;
+  #isClosed = false;
+
+  constructor(
+    private readonly parts: LateDeleteParts,
+    private readonly isOn: boolean,
+    private readonly undeleted: (keys: readonly Key[], error: HengeError) => void,
+  ) {}
+
+  get counts(): DeleteCounts {
+    return { ...this.#counts };
+  }
+
+  /** Whether a delete that fails so is delivered later. */
+  takes(error: unknown): error is HengeError {
+    return this.isOn && error instanceof HengeError && error.retryable;
+  }
+
+  /** Runs a plain delete. Hot path: one reading of the clock, and one promise. */
+  attempt(draft: Draft, send: () => Promise<boolean>): Promise<boolean> {
+    if (!this.isOn) return send();
+    const { router, queues } = this.parts;
+    const { flags } = draft;
+    const key = typeof draft.key === 'string' ? draft.key : Buffer.from(draft.key);
+    const calledAt = router.now;
+    const isBehind = queues.isBeingWritten(key);
+    const result = send();
+    const sequence = queues.lastSequence;
+    return result.catch((error) => {
+      // A call that is open at the end of close() fails with CLOSED.
+      if (this.#isClosed) this.#tell(key, closedError());
+      if (this.#isClosed || !this.takes(error)) throw error;
+      this.owe({ key, flags, calledAt, sequence, isBehind });
+      throw reported(error, true);
+    });
+  }
+
+  owe(call: DeleteCall): void {
+    const { router, queues } = this.parts;
+    const key = typeof call.key === 'string' ? call.key : Buffer.from(call.key);
+    const [id, slot] = [idOf(key), slotOf(key)];
+    const known = this.#bySlot.get(slot)?.get(id);
+    if (known === undefined && (this.#counts.waiting >= KEYS_MAX || this.#keyBytes + id.length > KEY_BYTES_MAX)) {
+      this.#tell(key, new HengeError('QUEUE_FULL', 'too many failed deletes wait to be delivered'));
+      return;
+    }
+    // One delete stands for both. Calls with different deadlines may fail in any order.
+    const last = known !== undefined && known.sequence > call.sequence ? known : call;
+    const flags = known === undefined ? call.flags : strongerOf(known.flags, call.flags);
+    const [queue, failedAfter] = [queues.observe(key), queues.lastSequence];
+    const sparesAfter = last.isBehind ? undefined : last.calledAt;
+    if (known !== undefined) this.#remove(known);
+    const debts = this.#bySlot.get(slot) ?? new Map<string, Debt>();
+    const debt: Debt = { ...last, key, id, flags, queue, failedAfter, sparesAfter, isOnlyOnLeader: false };
+    this.#bySlot.set(slot, debts.set(id, debt));
+    this.#counts.waiting++;
+    this.#keyBytes += id.length;
+    this.#isDue(debt);
+    this.#endRounds ??= router.every(ROUND_MS, () => this.deliver());
+  }
+
+  /** Sends what can be sent now. */
+  deliver(): void {
+    const { router } = this.parts;
+    const byLink = new Map<NodeLink, Debt[]>();
+    for (const [slot, debts] of this.#bySlot) {
+      const link = router.soundLeaderOf(slot);
+      if (link === undefined || this.#busyLinks.has(link)) continue;
+      const due = byLink.get(link) ?? [];
+      for (const debt of debts.values()) if (this.#isDue(debt)) due.push(debt);
+      if (due.length > 0) byLink.set(link, due);
+    }
+    for (const [link, debts] of byLink) {
+      this.#busyLinks.add(link);
+      void this.#deliverTo(link, debts).finally(() => this.#busyLinks.delete(link));
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const debts of this.#bySlot.values()) for (const debt of debts.values()) this.#giveUp(debt, closedError());
+  }
+
+  /** Own writes before the call must not be spared, and those behind it must be, whatever the clocks say. */
+  #isDue(debt: Debt): boolean {
+    const { router } = this.parts;
+    const earliest = debt.queue?.earliest ?? Number.POSITIVE_INFINITY;
+    if (earliest >= debt.sequence) debt.sparesAfter ??= router.now;
+    return earliest > debt.failedAfter && !(debt.isOnlyOnLeader && copiesOf(router.topology) === 'short');
+  }
+
+  async #deliverTo({ clock }: NodeLink, debts: readonly Debt[]): Promise<void> {
+    if (clock === undefined) {
+      const error = new HengeError('UNSUPPORTED', 'the node of these keys is too old for late deletes: upgrade it');
+      for (const debt of debts) this.#giveUp(debt, error);
+      return;
+    }
+    const sinceMs = this.parts.router.now;
+    const readings: ClockReading[] = [];
+    while (readings.length < READINGS) {
+      const reading = await clock.read();
+      if (reading === undefined) return;
+      if (reading.askedAt >= sinceMs) readings.push(reading);
+    }
+    const best = readings.reduce((a, b) => (b.heardAt - b.askedAt < a.heardAt - a.askedAt ? b : a));
+    for (let at = 0; at < debts.length; at += BATCH_MAX) {
+      const outcomes = await Promise.all(debts.slice(at, at + BATCH_MAX).map((debt) => this.#send(debt, best)));
+      if (!outcomes.includes(true)) return;
+    }
+  }
+
+  /** False: it stays for the next round. */
+  async #send(debt: Debt, reading: ClockReading): Promise<boolean> {
+    const { router, writes, near } = this.parts;
+    const isOverwritten = (debt.queue?.overwrittenBy ?? 0) > debt.sequence;
+    const copies = copiesOf(router.topology);
+    const flags = copies === 'enough' ? debt.flags : debt.flags & ~RequestFlag.LEVEL_MASK;
+    try {
+      if (this.#isOwed(debt) && !isOverwritten) await writes.issue(draftOf(debt, flags, reading));
+    } catch (error) {
+      if (!this.takes(error)) this.#giveUp(debt, error as HengeError);
+      return !this.#isOwed(debt);
+    }
+    near?.forget(debt.key);
+    debt.isOnlyOnLeader = copies === 'short' && flags !== debt.flags && !isOverwritten;
+    if (!debt.isOnlyOnLeader && this.#remove(debt)) this.#counts.delivered++;
+    return true;
+  }
+
+  #isOwed(debt: Debt): boolean {
+    return this.#bySlot.get(slotOf(debt.key))?.get(debt.id) === debt;
+  }
+
+  #giveUp(debt: Debt, error: HengeError): void {
+    if (this.#remove(debt)) this.#tell(debt.key, error);
+  }
+
+  /** False: a later delete has taken its place, or it was given up. */
+  #remove(debt: Debt): boolean {
+    const { key, id, queue } = debt;
+    const debts = this.#bySlot.get(slotOf(key));
+    if (debts?.get(id) !== debt) return false;
+    debts.delete(id);
+    if (debts.size === 0) this.#bySlot.delete(slotOf(key));
+    if (queue !== undefined && --queue.observers === 0) queue.release();
+    this.#keyBytes -= id.length;
+    if (--this.#counts.waiting > 0) return true;
+    this.#endRounds?.();
+    this.#endRounds = undefined;
+    return true;
+  }
+
+  /** Keys that are given up together share an event. */
+  #tell(key: Key, error: HengeError): void {
+    this.#counts.givenUp++;
+    const keys = this.#untold.get(error.message) ?? [];
+    this.#untold.set(error.message, keys);
+    if (keys.push(key) > 1) return;
+    eventLoop.nextTick(() => {
+      this.#untold.delete(error.message);
+      this.undeleted(keys, error);
+    });
+  }
+}
+
+function draftOf({ key, sparesAfter }: Debt, flags: number, reading: ClockReading): Draft {
+  const draft = new Draft().begin(Opcode.DELETE, key, ResultKind.FOUND, DEADLINE_MS);
+  draft.flags = flags;
+  draft.marks = Mark.HAS_FIRST_TRY;
+  draft.extrasBytes = firstTryBytes(reading.boundsOf(sparesAfter as number), true).copy(draft.extras);
+  return draft;
+}
+
+/** The higher level, and local only if both are. */
+function strongerOf(one: number, other: number): number {
+  const { LEVEL_MASK, LOCAL } = RequestFlag;
+  return Math.max(one & LEVEL_MASK, other & LEVEL_MASK) | (one & other & LOCAL);
+}

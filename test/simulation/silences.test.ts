@@ -1,0 +1,297 @@
+/** A machine that falls silent fails no call and loses no delete, and a needless failover costs nothing. */
+import { describe, expect, it, vi } from 'vitest';
+import { ClockReading, NodeClock } from '../../src/client/connection/node-clock.js';
+import type { Henge, HengeError } from '../../src/client/index.js';
+import { LateDeletes } from '../../src/client/writing/late-deletes.js';
+import { run, sleep } from './overload/stories.js';
+import { HARMS, type Plot, plotOf, simulateSilence } from './silences.js';
+import { KEYS, LONG_TIMEOUT, Story } from './story.js';
+import { keyInSlot } from './world/keys.js';
+import { type SimNode, SLOTS } from './world/node.js';
+import type { WorldOptions } from './world/parts.js';
+
+const START = Number(process.env.HENGE_SEED ?? 1);
+const SEEDS = Array.from({ length: Number(process.env.HENGE_SEEDS ?? 2 * HARMS.length) }, (_, at) => START + at);
+const KEY = KEYS[0] as string;
+const errorOf = ({ code, maybeApplied }: HengeError) => ({ code, maybeApplied });
+const begin = (options: Partial<WorldOptions> = {}) =>
+  Story.begin({ olderNodes: 'none', suspectAfterMs: 300, ...options });
+const isAway = ({ world }: Story, { name }: SimNode) =>
+  world.view.members.some((member) => member.name === name && member.state === 'away');
+
+/** Keeps the cluster busy, and resolves to whether the node was away meanwhile. */
+async function goesWithin(story: Story, node: SimNode, ms: number): Promise<boolean> {
+  let wasAway = false;
+  await run(story, async (cache) => {
+    for (let leftMs = ms; leftMs > 0; leftMs -= 20) {
+      for (const key of KEYS.slice(0, 12)) cache.set(key, 'busy').catch(errorOf);
+      await sleep(20);
+      wasAway ||= isAway(story, node);
+    }
+  });
+  return wasAway;
+}
+
+function cutApp({ world: { network, nodes } }: Story): () => void {
+  for (const { name } of nodes) {
+    network.cut('app', name);
+    network.cut(name, 'app');
+  }
+  return () => network.mendAll();
+}
+
+it.each(SEEDS)('seed %i counts nothing twice, undoes no later write, and delivers every delete', async (seed) => {
+  expect((await simulateSilence(seed, plotOf(seed))).problems).toEqual([]);
+});
+
+it.each([350, 500, 650, 800, 900])('a pause of %i ms fails no call', async (forMs) => {
+  const { problems, failed, failovers } = await simulateSilence(forMs, { harm: 'pause', forMs, world: {} });
+  expect([...problems, ...failed]).toEqual([]);
+  if (forMs >= 800) expect(failovers).toBeGreaterThan(0);
+});
+
+describe('the checks catch', () => {
+  const { boundsOf } = ClockReading.prototype;
+  const problemsIn = async (harm: Plot['harm']) =>
+    (await simulateSilence(1, { harm, forMs: 1_200, world: {} })).problems.join();
+  const claimsToBeNew = () =>
+    vi.spyOn(ClockReading.prototype, 'boundsOf').mockImplementation(function (this: ClockReading) {
+      return boundsOf.call(this, this.heardAt);
+    });
+
+  it('a repeat that runs without a proof', async () => {
+    using _bug = claimsToBeNew();
+    expect(await problemsIn('mute')).toContain('counted twice');
+  });
+
+  it('a first try that runs when its node leads again', async () => {
+    using _bug = vi.spyOn(NodeClock.prototype, 'name').mockImplementation(function (this: NodeClock) {
+      void this.read().then((reading) => Object.assign(this, { first: this.first ?? reading, epochAt: () => 1 }));
+    });
+    expect(await problemsIn('late')).toMatch(/counted twice|was undone/);
+  });
+
+  it('a late delete that spares nothing', async () => {
+    using _bug = claimsToBeNew();
+    expect(await problemsIn('app')).toContain('a later write was undone');
+  });
+
+  it('a failed delete that is dropped', async () => {
+    using _bug = vi.spyOn(LateDeletes.prototype, 'owe').mockReturnValue();
+    expect(await problemsIn('app')).toContain('neither delivered nor reported');
+  });
+});
+
+describe('a write in flight to a dead machine', () => {
+  const WRITES: Record<string, [(cache: Henge) => Promise<unknown>, result: unknown, value: unknown]> = {
+    set: [(cache) => cache.set(KEY, 'new'), undefined, 'new'],
+    'set at quorum': [(cache) => cache.set(KEY, 'new', { ack: 'quorum' }), undefined, 'new'],
+    delete: [(cache) => cache.delete(KEY), true, undefined],
+    touch: [(cache) => cache.touch(KEY, '1h'), true, 'old'],
+    append: [(cache) => cache.append(KEY, '!'), 4, 'old!'],
+    'pipelined writes': [
+      async (cache) =>
+        (
+          await Promise.all([cache.set(KEY, 'a'), cache.append(KEY, 'b'), cache.set(KEY, 'c'), cache.append(KEY, 'd')])
+        )[3],
+      2,
+      'cd',
+    ],
+  };
+
+  describe.each([{}, { forward: 'always' as const }, { clockOffsetMsMax: 3_000 }])('in a world with %o', (options) => {
+    it.each(Object.entries(WRITES))('is repeated: %s', async (_, [write, result, value]) => {
+      using story = await begin(options);
+      story.connect({});
+      const [leader] = story.copiesOf(0) as [SimNode];
+      await run(story, (cache) => Promise.all(KEYS.slice(1).map((key) => cache.get(key))));
+      await story.wait(200);
+      leader.pause();
+      const ended = await story.call((cache) => write(cache));
+      expect(ended.result).toEqual(result);
+      expect(await run(story, (cache) => cache.get(KEY))).toEqual(value);
+    });
+  });
+
+  it.each(['set', 'delete', 'touch', 'clear'] as const)("does not undo another client's later %s", async (later) => {
+    using story = await begin();
+    const [leader, replica] = story.copiesOf(0) as [SimNode, SimNode];
+    const other = story.newClient('other');
+    await story.wait(1_000);
+    leader.pause();
+    story.world.network.direction('app', replica.name).cloggedUntilMs = story.world.schedule.nowMs + 2_500;
+    const write = (cache: Henge): Promise<unknown> =>
+      later === 'set'
+        ? cache.set(KEY, 'later')
+        : later === 'touch'
+          ? cache.touch(KEY, '1h')
+          : later === 'delete'
+            ? cache.delete(KEY)
+            : cache.clear();
+    story.world.schedule.after(2_000, () => other.application.enter(() => void other.call(write)));
+    const { result } = await story.call((cache) => cache.set(KEY, 'new', LONG_TIMEOUT).catch(errorOf));
+    expect(result).toEqual({ code: 'CONNECTION_LOST', maybeApplied: true });
+    expect(await run(story, (cache) => cache.get(KEY))).toBe(
+      { set: 'later', touch: 'old', delete: undefined, clear: undefined }[later],
+    );
+  });
+});
+
+describe('a silent node', () => {
+  it.each([2, 3, 5])('of %i goes within 0.8 s, whatever the lease', async (nodes) => {
+    using story = await begin({ nodes, ttlMs: 10_000 });
+    const [first] = story.world.nodes as [SimNode];
+    await goesWithin(story, first, 500);
+    first.pause();
+    expect(await goesWithin(story, first, 800)).toBe(true);
+  });
+
+  it.each([
+    { rf: 1 },
+    { onPartition: 'fence' as const },
+    { suspectAfterMs: Infinity },
+    { olderNodes: 'some' as const },
+  ])('keeps its lease with %o', async (options) => {
+    using story = await begin(options);
+    const [node] = story.world.nodes as [SimNode];
+    node.pause();
+    expect(await goesWithin(story, node, 1_800)).toBe(false);
+  });
+
+  it('keeps its lease if another one is silent too, or away', async () => {
+    using story = await begin({ nodes: 5 });
+    const [, one, two, three] = story.world.nodes as [SimNode, SimNode, SimNode, SimNode];
+    one.pause();
+    two.pause();
+    expect([await goesWithin(story, one, 1_500), isAway(story, two)]).toEqual([false, false]);
+    expect(await goesWithin(story, one, 4_000)).toBe(true);
+    three.pause();
+    expect(await goesWithin(story, three, 1_500)).toBe(false);
+  });
+
+  it('that was only paused is back within two seconds, whatever the lease', async () => {
+    using story = await begin({ ttlMs: 60_000 });
+    const [, node] = story.world.nodes as [SimNode, SimNode];
+    await goesWithin(story, node, 500);
+    node.pause();
+    expect(await goesWithin(story, node, 700)).toBe(true);
+    node.resume();
+    await story.wait(2_000);
+    expect(story.world.view.members.map(({ state }) => state)).toEqual(['in', 'in', 'in']);
+  });
+
+  it('gets more patience after a suspicion in vain', async () => {
+    using story = await begin();
+    const [, node] = story.world.nodes as [SimNode, SimNode];
+    const pause = async (): Promise<boolean> => {
+      await goesWithin(story, node, 4_000);
+      node.pause();
+      const wasAway = await goesWithin(story, node, 760);
+      node.resume();
+      return wasAway;
+    };
+    expect([await pause(), await pause()]).toEqual([true, false]);
+  });
+});
+
+describe('a delete that fails in an outage', () => {
+  const failed = { code: expect.any(String), maybeApplied: true };
+
+  it('shows in health() and metrics() until it is delivered', async () => {
+    using story = await begin();
+    const mend = cutApp(story);
+    expect(await run(story, (cache) => cache.deleteMany(KEYS).catch(errorOf))).toEqual(failed);
+    await story.wait(100);
+    expect(await run(story, (cache) => cache.health())).toMatchObject({ lateDeletes: KEYS.length });
+    mend();
+    await story.wait(3_000);
+    expect(await story.getAll()).toEqual(KEYS.map(() => undefined));
+    expect(await run(story, (cache) => cache.health())).not.toHaveProperty('lateDeletes');
+    const { lateDeletes } = await run(story, async (cache) => cache.metrics());
+    expect(lateDeletes).toEqual({ waiting: 0, delivered: KEYS.length, givenUp: 0 });
+  });
+
+  it('covers the keys of a long list that were never sent, and names those beyond its bound', async () => {
+    using story = await begin();
+    const mend = cutApp(story);
+    const keys = [...Array.from({ length: 10_000 }, (_, at) => keyInSlot(`filler:${at}`, at % SLOTS)), KEY];
+    const long = Array.from({ length: 300 }, (_, at) => keyInSlot(`${at}:`.padEnd(60_000, 'x'), 0));
+    const undeleted: unknown[] = [];
+    await run(story, async (cache) => {
+      cache.on('undeleted', (some, { code }) => undeleted.push(...some.map(() => code)));
+      await cache.deleteMany([...keys, ...long]).catch(errorOf);
+    });
+    mend();
+    await story.wait(10_000);
+    const { waiting, delivered } = (await run(story, async (cache) => cache.metrics())).lateDeletes;
+    expect(await run(story, (cache) => cache.get(KEY))).toBeUndefined();
+    expect(undeleted).toContain('QUEUE_FULL');
+    expect([waiting, delivered + undeleted.length]).toEqual([0, keys.length + long.length]);
+  });
+
+  it.each([
+    ['spares a later set', (cache: Henge) => cache.set(KEY, 'later'), 'later'],
+    ['ends a value that was only touched', (cache: Henge) => cache.touch(KEY, '1h'), undefined],
+    [
+      'ends a value whose load may be older',
+      (cache: Henge) => cache.getOrSet(KEY, () => 'row', { refresh: true }),
+      undefined,
+    ],
+  ])('%s', async (_, write, value) => {
+    using story = await begin();
+    const other = story.newClient('other');
+    const mend = cutApp(story);
+    await story.call((cache) => cache.has(KEY));
+    await story.call((cache) => cache.delete(KEY));
+    await story.wait(20);
+    expect(await other.callAll([KEY], write as (cache: Henge) => Promise<unknown>)).toMatchObject([{ outcome: 'ok' }]);
+    mend();
+    await story.wait(3_000);
+    expect(await run(story, (cache) => cache.get(KEY))).toBe(value);
+  });
+
+  it("keeps its place among the client's own writes", async () => {
+    using story = await begin();
+    const [before, after] = KEYS as [string, string];
+    const mend = cutApp(story);
+    await story.call((cache) => cache.has(KEY));
+    story.world.schedule.after(1_500, mend);
+    await run(story, (cache) =>
+      Promise.allSettled([
+        ...[cache.set(before, 'earlier', LONG_TIMEOUT), cache.delete(before)],
+        ...[cache.set(after, 'earlier', LONG_TIMEOUT), cache.delete(after), cache.set(after, 'later', LONG_TIMEOUT)],
+      ]),
+    );
+    await story.wait(3_000);
+    expect(await run(story, (cache) => cache.getMany([before, after]))).toEqual([undefined, 'later']);
+  });
+
+  it.each([
+    ['the client is closed', {}, 'CLOSED'],
+    ['its node is too old', { olderNodes: 'all' as const }, 'UNSUPPORTED'],
+  ])('is named by an event if %s', async (_, options, code) => {
+    using story = await begin(options);
+    const mend = cutApp(story);
+    const events: unknown[] = [];
+    await story.call((cache) => cache.on('undeleted', (keys, error) => events.push([keys, error.code])).delete(KEY));
+    if (code === 'CLOSED') await story.call((cache) => cache.close());
+    mend();
+    await story.wait(3_000);
+    expect(events).toEqual([[[KEY], code]]);
+  });
+
+  it.each([
+    ['with lateDeletes: false', { lateDeletes: false }, () => ({})],
+    ['if it has a condition', {}, (version: unknown) => ({ ifVersion: version })],
+  ])('is not sent later %s', async (_, options, optionsFor) => {
+    using story = await begin();
+    story.connect(options);
+    const entry = await run(story, (cache) => cache.getEntry(KEY));
+    const mend = cutApp(story);
+    await story.call((cache) => cache.has(KEY));
+    const result = await run(story, (cache) => cache.delete(KEY, optionsFor(entry?.version) as object).catch(errorOf));
+    mend();
+    await story.wait(3_000);
+    expect([result, await run(story, (cache) => cache.get(KEY))]).toEqual([{ ...failed, maybeApplied: false }, 'old']);
+  });
+});
