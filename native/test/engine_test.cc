@@ -275,19 +275,21 @@ TEST("a client gets the responses to all requests that ran before it gets the fa
   CHECK(responses.size() == 2 && responses[0].id == 1 && responses[1].id == 0);
 }
 
-TEST("a worker is at rest when no request has come since the last tick, and nobody waits for a response") {
+TEST("a worker is at rest when no request has come for a while, and nobody waits for a response") {
   Server server({}, "1 2");
   const int32_t link = server.link(2);
   const int32_t client = server.client();
   CHECK(server.engine.isAtRest());
   server.engine.receive(client, set("key", 1, QUORUM));
-  server.engine.tick();
+  for (uint32_t tick = 0; tick <= Engine::TICKS_BEFORE_REST; tick++) server.engine.tick();
   CHECK(!server.engine.isAtRest());
   server.engine.settle();
   server.engine.receive(link, acknowledgement(1));
   server.engine.settle();
   CHECK(server.engine.isAtRest());
   server.engine.receive(client, set("key", 2));
+  CHECK(!server.engine.isAtRest());
+  for (uint32_t tick = 0; tick < Engine::TICKS_BEFORE_REST; tick++) server.engine.tick();
   CHECK(!server.engine.isAtRest());
   server.engine.tick();
   CHECK(server.engine.isAtRest());

@@ -113,6 +113,28 @@ describe('a write in flight to a dead machine', () => {
     });
   });
 
+  it.each(['app', 'peers'])('waits for a paused leader whose %s hear of it late', async (late) => {
+    using story = await begin();
+    const { network, nodes, schedule } = story.world;
+    const [leader] = story.copiesOf(0) as [SimNode];
+    story.connect({ deadlineMs: 3_000 });
+    await goesWithin(story, leader, 500);
+    const count = keyInSlot('count', 0);
+    const result = await run(story, async (cache) => {
+      const busy = setInterval(() => void cache.getMany(KEYS).catch(errorOf), 20);
+      await cache.increment(count, 1, { ack: 'all' });
+      leader.pause();
+      for (const name of late === 'app' ? ['app'] : nodes.map((node) => node.name))
+        network.direction(leader.name, name).cloggedUntilMs = schedule.nowMs + (late === 'app' ? 1_350 : 980);
+      schedule.after(900, () => leader.resume());
+      return cache
+        .increment(count)
+        .catch(errorOf)
+        .finally(() => clearInterval(busy));
+    });
+    expect(result).toBe(2);
+  });
+
   it.each(['set', 'delete', 'touch', 'clear'] as const)("does not undo another client's later %s", async (later) => {
     using story = await begin();
     const [leader, replica] = story.copiesOf(0) as [SimNode, SimNode];

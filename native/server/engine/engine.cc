@@ -189,9 +189,10 @@ void Engine::receive(int32_t number, std::string_view bytes) {
   watch(*connection);
 }
 
-// Such a connection waits like one for an epoch that is installed already, so any release ends its wait.
+// Such a connection waits like one for an epoch that is installed already, so any release ends its wait. A new
+// one waits too: a client that is greeted takes its silent connection for dead, and the writes on it for lost.
 bool Engine::awaitsWaking(Connection& connection) {
-  if (!connection.isClient() && !connection.gate.isForwarder) return false;
+  if (!connection.isClient() && !connection.isStranger() && !connection.gate.isForwarder) return false;
   if (!waking_.holdsClients(clock_()) || epoch_ == 0) return false;
   connection.epochAwaited = epoch_;
   return true;
@@ -455,7 +456,8 @@ void Engine::releaseAwaiting() {
 
 void Engine::tick() {
   tick_++;
-  requestsAtTick_ = worker_.counters().requests;
+  const bool hasServed = std::exchange(requestsAtTick_, worker_.counters().requests) != worker_.counters().requests;
+  busyTicks_ = hasServed ? TICKS_BEFORE_REST : busyTicks_ - (busyTicks_ > 0);
   session_.tick();
   for (const int32_t number : session_.heartbeats().tick()) hangUp(number);
   if (connections_.heldBytes() > limits_.heldBytesMax) shedConnections();

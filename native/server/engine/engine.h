@@ -101,10 +101,12 @@ class Engine final : public Inlet {
   void lost(int32_t connection) override;
   // Called every TICK_MS. At rest several calls may come together.
   void tick();
-  // No request has come since the last tick, and nobody waits for a response.
   static constexpr uint64_t REST_MS = 5 * TICK_MS;
+  // A worker at rest cannot tell a short pause from its sleep (waking.h).
+  static constexpr uint32_t TICKS_BEFORE_REST = 10;
+  // No request has come for a while, and nobody waits for a response.
   bool isAtRest() const {
-    const bool hasServed = worker_.counters().requests != requestsAtTick_;
+    const bool hasServed = worker_.counters().requests != requestsAtTick_ || busyTicks_ > 0;
     const bool isWaiting = session_.waiting() > 0 || session_.hasPauses() || waking_.isUnderWay();
     return !hasServed && !isWaiting && counts_.unsentBytes == 0 && !session_.forwarder().awaitsResponses();
   }
@@ -213,6 +215,7 @@ class Engine final : public Inlet {
   uint32_t freedAtTick_ = 0;  // of the last takeFreed() that was true
   size_t neededBytes_ = 0;    // above the budget, which the last shedConnections() could not free
   uint64_t requestsAtTick_ = 0;  // that this worker had served at the last tick
+  uint32_t busyTicks_ = 0;       // until it may rest
   uint32_t epoch_ = 0;  // the installed epoch that connections were last released for
 };
 

@@ -225,8 +225,7 @@ export class NodeLink {
 
   /** The topology says that the node is back: connects now, and lets calls wait for the node again. */
   expect(): void {
-    if (this.isUp && this.pipeline.hasAbandonedWrite)
-      this.#connection?.abort('the node is back, and its connection is not');
+    if (this.isUp && this.pipeline.hasAbandonedWrite) this.#replaceIfDead();
     if (this.isUp || this.#isClosed || this.isDormant) return;
     this.#attempts = 0;
     this.pipeline.vitals.beginAbsence();
@@ -238,6 +237,17 @@ export class NodeLink {
     else if (!isPromising) this.#connection.close('the node is back');
     // Behind the microtask in which the connection tells #lost, which takes the attempt for a failed one.
     queueMicrotask(() => this.#addresses.rewind());
+  }
+
+  /** A node that was only paused is about to respond. Without a named epoch its writes could still run, and must not. */
+  #replaceIfDead(): void {
+    const connection = this.#connection;
+    const replace = (): void => {
+      if (this.#connection === connection && this.pipeline.hasAbandonedWrite)
+        connection?.abort('the node is back, and its connection is not');
+    };
+    if (this.clock?.first === undefined) replace();
+    else setTimeout(replace, this.#suspectAfterMs()).unref();
   }
 
   readRest(): void {

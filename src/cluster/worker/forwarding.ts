@@ -22,6 +22,8 @@ const REDIAL_MS_MAX = 1_000;
  * epoch is installed here, and it still responds to them.
  */
 const LINGER_MS = 3_000;
+/** The news that a paused member is back may come before its responses. */
+const WAKING_MS = 200;
 
 /** `pending`: a connection may follow soon. `old`: the member's release cannot forward. */
 export type Reach = 'connected' | 'pending' | 'old' | 'down';
@@ -117,7 +119,7 @@ export class Forwarding {
   tick(): void {
     for (const [number, target] of this.#targets) {
       const nowMs = this.env.monoMs();
-      if (nowMs >= target.closeAtMs) this.#drop(number);
+      if (nowMs >= target.closeAtMs) this.#renew(number);
       else if (nowMs >= target.dialAtMs && target.connection === undefined && !target.isDialling) this.#dial(target);
     }
   }
@@ -135,17 +137,26 @@ export class Forwarding {
     const target = this.#targets.get(member.number);
     if (target === undefined || !mayBeAsked(target.member)) return;
     const { connection, waitedMs } = this.env.native.readLink(member.number);
-    const isSilent = connection >= 0 && waitedMs > 0;
-    Object.assign(target, { member, closeAtMs: this.env.monoMs() + (isSilent ? leaseMs - waitedMs : 0) });
+    Object.assign(target, { member, closeAtMs: this.env.monoMs() + (connection < 0 ? 0 : leaseMs - waitedMs) });
   }
 
   /** Requests from before an absence may have been repeated, and must not arrive when the member leads again. */
   #keep(member: TopologyMember): void {
     const known = this.#targets.get(member.number);
+    if (known?.connection !== undefined && !mayBeAsked(known.member) && member.state === 'returning') {
+      known.closeAtMs = Math.min(known.closeAtMs, this.env.monoMs() + WAKING_MS);
+      return;
+    }
     const fresh = { member, connection: undefined, isDialling: false, failures: 0, dialAtMs: 0 };
     const hasMoved = known?.member.address !== member.address || !mayBeAsked(known.member);
     if (hasMoved) this.#drop(member.number);
     this.#targets.set(member.number, { ...fresh, ...(!hasMoved && known), member, closeAtMs: Infinity });
+  }
+
+  #renew(number: number): void {
+    this.#drop(number);
+    const member = this.#members.find((one) => one.number === number);
+    if (member !== undefined && mayBeAsked(member)) this.#keep(member);
   }
 
   #drop(number: number): void {

@@ -78,7 +78,7 @@ function controlLease(lease: Lease, log: Logger): ControlLease {
   let isClosed = false;
   // A write that the lease's own end interrupts is no failure of the registry.
   const unlessClosed = (error: unknown): Promise<undefined> =>
-    isClosed ? Promise.resolve(undefined) : Promise.reject(error);
+    isClosed || lease.isLost ? Promise.resolve(undefined) : Promise.reject(error);
   return {
     hold: (key, value, done) =>
       tell(lease.hold(key, value).catch(unlessClosed), done, log, `the registry did not take the record ${key}`),

@@ -137,14 +137,24 @@ test.for<Partial<TopologyMember>>([{ state: 'away' }, { address: 'b:2' }])('a co
   expect(world.hungUp).toEqual([7]);
 });
 
-test('a silent member that goes early may respond until its lease would have lapsed', () => {
+test.for([0, 500])('a member that goes after %i ms of silence may respond until its lease would lapse', (ms) => {
   const { world, reading, forwarding, pass } = connected();
-  reading.waitedMs = 500;
+  reading.waitedMs = ms;
   forwarding.adopt([A, { ...B, state: 'away' }], 3_000);
-  pass(2_400);
+  pass(2_900 - ms);
   expect([world.hungUp, forwarding.reach(B.number)]).toEqual([[], 'down']);
   pass(100);
   expect(world.hungUp).toEqual([7]);
+});
+
+test('a member that was only paused may still respond when it is back, and then gets a new connection', () => {
+  const { world, reading, forwarding, pass } = connected();
+  reading.waitedMs = 500;
+  forwarding.adopt([A, { ...B, state: 'away' }], 3_000);
+  forwarding.adopt([A, { ...B, state: 'returning' }], 3_000);
+  expect([world.hungUp, world.dials]).toEqual([[], 1]);
+  pass(200);
+  expect([world.hungUp, world.dials]).toEqual([[7], 2]);
 });
 
 test('a member that has left the list gets time to respond to the requests under way', () => {

@@ -23,8 +23,8 @@ test('routine heartbeats do not wake JavaScript', () => {
 });
 
 test('a node whose JavaScript hangs is silent after a second and a half', () => {
-  // A node that has just started sends more heartbeats.
-  copies.advance(5_000);
+  // Silence is looked at twice a second, and counts from the look that has last found a sign of life.
+  copies.advance(200);
   for (const worker of copies.node(1).workers) worker.isHung = true;
   copies.advance(1_600);
   expect(copies.node(2).count('peer-silent')).toBe(1);
