@@ -16,7 +16,10 @@ export const AWAITS_NO_MEMBERS: unique symbol = Symbol.for('henge.set.awaitsNoMe
 
 /** Asking for the members costs a request. A node that joins is counted this much later at most. */
 const LEVEL_MS_MAX = 1_000;
-/** One node's death breaks a write once; the third attempt is for a second node, or a changed level. */
+/**
+ * The client repeats a lost write itself if the next leader can judge it. A second attempt is for the rest, such as
+ * older nodes; the third is for a second node, or a changed level.
+ */
 const ATTEMPTS_MAX = 3;
 
 /** A request gets so long even if a blocked event loop has used up the deadline of its write. */
