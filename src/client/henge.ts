@@ -328,6 +328,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
     const health = await checkHealth(
       this.#router,
       deadlineOf(options, this.#settings.deadlineMs, { deadlineMs: true }),
+      this.#settings.ackFlags,
     );
     const { waiting } = this.#parts.lateDeletes.counts;
     return waiting === 0 ? health : { ...health, lateDeletes: waiting };

@@ -106,6 +106,12 @@ const FOUND_ORDERS: readonly number[] = [
   1_933_957_690,
   // A read passed a delete that waited behind an upload.
   417_562_199, 918_223_492,
+  // A late delete waited for ever behind a forwarder whose target was too old for it.
+  1_241_465_145,
+  // A late delete removed its own client's later set.
+  1_241_465_046,
+  // A read's wait for a clear counted as a stall of the writes behind that.
+  1_241_465_239,
 ];
 
 /** These run with the channels, scripts or imports of their seeds. */

@@ -202,6 +202,19 @@ describe('a silent node', () => {
     expect(story.world.view.members.map(({ state }) => state)).toEqual(['in', 'in', 'in']);
   });
 
+  it('of two leaves a client that writes at quorum unhealthy', async () => {
+    using story = await begin({ nodes: 2, rf: 2 });
+    story.world.nodes[1]?.pause();
+    await story.wait(8_000);
+    const health = async (ack: 'one' | 'quorum') => {
+      story.connect({ ack });
+      await story.call((cache) => cache.get(KEY, LONG_TIMEOUT));
+      return (await run(story, (cache) => cache.health())).problems.join();
+    };
+    expect(await health('one')).not.toContain('too few copies');
+    expect(await health('quorum')).toContain('too few copies');
+  });
+
   it('gets more patience after a suspicion in vain', async () => {
     using story = await begin();
     const [, node] = story.world.nodes as [SimNode, SimNode];
@@ -286,6 +299,74 @@ describe('a delete that fails in an outage', () => {
     );
     await story.wait(3_000);
     expect(await run(story, (cache) => cache.getMany([before, after]))).toEqual([undefined, 'later']);
+  });
+
+  it.each([{}, { forward: 'always' as const }])(
+    'ends an earlier set that its node runs late, with %o',
+    async (more) => {
+      using story = await begin({ suspectAfterMs: Infinity, ttlMs: 10_000, ...more });
+      const [leader] = story.copiesOf(0) as [SimNode];
+      leader.pause();
+      const results = await run(story, async (cache) => [
+        await cache.set(KEY, 'stale', { deadlineMs: 3_000 }).catch(errorOf),
+        await cache.delete(KEY).catch(errorOf),
+      ]);
+      leader.resume();
+      await story.wait(3_000);
+      expect([...results, await run(story, (cache) => cache.get(KEY))]).toEqual([failed, failed, undefined]);
+    },
+  );
+
+  it("runs before the client's later writes that build on the value", async () => {
+    using story = await begin({ clockOffsetMsMax: 3_000 });
+    await run(story, (cache) => cache.setMany(KEYS.map((key) => [key, 100])));
+    const mend = cutApp(story);
+    await story.call((cache) => cache.deleteMany(KEYS, { deadlineMs: 400 }));
+    story.world.schedule.after(100, mend);
+    const count = (cache: Henge) => Promise.all([...KEYS, ...KEYS].map((key) => cache.increment(key, 1, LONG_TIMEOUT)));
+    expect(await run(story, count)).toEqual([...KEYS.map(() => 1), ...KEYS.map(() => 2)]);
+    await story.wait(3_000);
+    expect(await run(story, (cache) => cache.getMany(KEYS))).toEqual(KEYS.map(() => 2));
+  });
+
+  it("spares the client's own later set, whatever the clocks say", async () => {
+    using story = await begin({ clockOffsetMsMax: 5_000 });
+    await story.wait(3_000);
+    const mend = cutApp(story);
+    await story.call((cache) => cache.deleteMany(KEYS, { deadlineMs: 400 }));
+    story.world.schedule.after(100, mend);
+    await story.setAll('later', LONG_TIMEOUT);
+    await story.wait(3_000);
+    expect(await run(story, (cache) => cache.getMany(KEYS))).toEqual(KEYS.map(() => 'later'));
+  });
+
+  it("spares the client's own write that ended before the delete failed, whatever the clocks say", async () => {
+    using story = await begin({ clockOffsetMsMax: 3_000, rf: 3, suspectAfterMs: Infinity });
+    const clocks = story.world.nodes.map((node) => node.wallMs);
+    const slot = KEYS.findIndex((_, at) => story.copiesOf(at)[0]?.wallMs === Math.min(...clocks));
+    const [key, replica] = [KEYS[slot] as string, story.copiesOf(slot)[2] as SimNode];
+    await story.wait(3_000);
+    replica.pause();
+    const [deleted] = await run(story, (cache) =>
+      Promise.all([cache.delete(key, { ack: 'all', deadlineMs: 200 }).catch(errorOf), cache.set(key, 'later')]),
+    );
+    replica.resume();
+    await story.wait(3_000);
+    expect([deleted, await run(story, (cache) => cache.get(key))]).toEqual([failed, 'later']);
+  });
+
+  it('is named by an event if the node behind its forwarder is too old', async () => {
+    using story = await begin({ olderNodes: 'some', forward: 'always' });
+    for (const _ of [1, 2, 3, 4]) {
+      const mend = cutApp(story);
+      const given: unknown[] = [];
+      story.connect({});
+      await story.call((cache) => cache.on('undeleted', (keys) => given.push(...keys)).deleteMany(KEYS));
+      mend();
+      await story.wait(5_000);
+      const { waiting, givenUp } = await run(story, async (cache) => cache.metrics().lateDeletes);
+      expect([waiting, givenUp > 0, given.length]).toEqual([0, true, givenUp]);
+    }
   });
 
   it.each([

@@ -59,6 +59,12 @@ export const EXCUSES = {
     passes: 'a plain delete that finds nothing, while a quorum of the copies is absent',
     sentence: 'A delete may report that the key did not exist',
   },
+  lateDelete: {
+    passes: 'a miss of a value that followed a failed delete too closely to be told from an older one',
+    sentence:
+      "It may remove another client's value that was written while this client's earlier writes of the key could " +
+      "still run, or within a round trip plus the skew of the nodes' clocks.",
+  },
 
   awaitedCopies: {
     passes: 'a failed call that needs the old value, while a quorum of the copies is absent',
@@ -76,7 +82,8 @@ export const EXCUSES = {
   },
   brokenConnection: {
     passes: 'a failed call that was in flight to a node with a fault',
-    sentence: '| a write in flight when the connection breaks | It fails with `CONNECTION_LOST` and `maybeApplied` |',
+    sentence:
+      '| a write in flight when only its connection breaks | It fails with `CONNECTION_LOST` and `maybeApplied` |',
   },
   changedLeader: {
     passes: 'an unconfirmed write that needs two replicas, when its leader changes',

@@ -239,7 +239,7 @@ export class NodeLink {
     queueMicrotask(() => this.#addresses.rewind());
   }
 
-  /** A node that was only paused is about to respond. Without a named epoch its writes could still run, and must not. */
+  /** A node that was only paused is about to respond. Without a named epoch its writes could run, and must not. */
   #replaceIfDead(): void {
     const connection = this.#connection;
     const replace = (): void => {

@@ -322,13 +322,13 @@ export class Operations {
 
   async deleteMany(keys: Iterable<Key>, options?: WriteOptions): Promise<number> {
     const { lateDeletes, queues } = this.#parts;
-    const call = { calledAt: this.#router.now, sequence: queues.lastSequence + 1, isBehind: false };
+    const call = { calledAt: this.#router.now, sequence: queues.lastSequence + 1 };
     const dropped = (rest: readonly Key[], error: unknown): void => {
       if (!lateDeletes.takes(error)) return;
       for (const key of rest.filter(isKey)) {
         const draft = this.#requests.write(Opcode.DELETE, key, options, DELETE_OPTIONS);
         this.#near?.forget(draft.key);
-        lateDeletes.owe({ ...call, key: draft.key, flags: draft.flags });
+        lateDeletes.owe({ ...call, key: draft.key, flags: draft.flags, isBehind: lateDeletes.isBehind(draft.key) });
       }
     };
     return countOf(await this.#writeMany(keys, options, (key) => this.delete(key, options), { dropped }));

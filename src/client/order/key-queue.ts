@@ -26,6 +26,7 @@ export interface QueueParts extends HeldParts {
   readonly table: KeyTable<KeyQueue>;
   /** The queues that have deadlines to check. */
   readonly watched: Set<KeyQueue>;
+  failed(queue: KeyQueue, write: Place, error: Error): void;
 }
 
 /** Waits for the writes up to this sequence, and holds up nothing. `look` returns whether its wait is over. */
@@ -90,7 +91,8 @@ export class KeyQueue extends HeldCalls implements ReadQueue {
     for (const place of this.waiting ?? []) {
       if (place.clear !== clear || place.state === 'ended') continue;
       place.deadlineAt = this.deadlineOf(place);
-      if (place.state === 'unprepared') place.steadySinceMs = this.router.steadyAt(this.router.now);
+      if (place.state === 'unprepared' || place.opcode === Opcode.GET)
+        place.steadySinceMs = this.router.steadyAt(this.router.now);
       this.holdBehindClear(place);
       this.prepare(place);
     }
@@ -130,6 +132,7 @@ export class KeyQueue extends HeldCalls implements ReadQueue {
 
   /** Further requests go out in a microtask, when the connection has finished with its responses. */
   protected changed(ended?: Place, error?: Error): void {
+    if (error !== undefined && ended !== undefined) this.parts.failed(this, ended, error);
     if (this.waiting === undefined && this.#followers === undefined && this.parked === 0) {
       this.release();
       return;

@@ -31,7 +31,17 @@ type PrefixCall = Pick<Draft, 'opcode' | 'key' | 'deadlineMs'>;
 /** Writes fail with QUEUE_FULL while so many times `unsentBytesMax` wait. */
 const WAITING_FACTOR = 4;
 
+/** Keeps failed deletes in their place among the calls on their keys (writing/late-deletes.ts). */
+export interface WriteWatcher {
+  /** False while it has no use for `before`. */
+  readonly isWatching: boolean;
+  /** May put a call of its own ahead of the write. */
+  before(write: Draft, sequence: number): void;
+  failed(queue: KeyQueue, write: Place, error: Error): void;
+}
+
 export class KeyQueues {
+  watcher: WriteWatcher | undefined = undefined;
   /** The bulk call whose item is being drafted, and its number. */
   bulk: Bulk | undefined = undefined;
   sequence: number | undefined = undefined;
@@ -54,7 +64,8 @@ export class KeyQueues {
     private readonly unsentBytesMax: number,
   ) {
     this.#table = new KeyTable<KeyQueue>((id, hash) => new KeyQueue(parts, id, hash));
-    const parts = { router, writer, encoder, table: this.#table, clears: this.#clears, watched: this.#watched };
+    const failed: WriteWatcher['failed'] = (queue, write, error) => this.watcher?.failed(queue, write, error);
+    const parts = { router, writer, encoder, failed, table: this.#table, clears: this.#clears, watched: this.#watched };
     this.#sole = new SoleWrites(this.#table);
     router.onSweep = () => this.#sweep();
   }
@@ -78,6 +89,7 @@ export class KeyQueues {
     const isRead = drafted.opcode === Opcode.GET;
     const sequence = this.sequence ?? ++this.#calls;
     const draft = this.lists.size === 0 || drafted.isUnordered ? drafted : this.#behindLists(drafted, sequence, steps);
+    if (!isRead && this.watcher?.isWatching && !draft.isUnordered) this.watcher.before(draft, sequence);
     const isEncoded = isRead || (steps === undefined && (this.encoder === undefined || this.encoder.tryEncode(draft)));
     if (isEncoded && (isRead || !this.writer.isUpload(draft))) {
       if (draft.isUnordered) return isRead ? this.router.issue(draft) : this.writer.issue(draft);
@@ -108,6 +120,18 @@ export class KeyQueues {
     const queue = this.open === 0 ? undefined : this.#find(key);
     if (queue !== undefined) queue.observers++;
     return queue;
+  }
+
+  /** The same, and makes the queue if need be. */
+  observeAlways(key: Key): KeyQueue {
+    const queue = this.#queueOf(key);
+    queue.observers++;
+    return queue;
+  }
+
+  /** Runs `steps` alone on the draft's key, ahead of the call with this number, which is being made. */
+  sendAhead(draft: Draft, sequence: number, steps: Steps): Promise<unknown> {
+    return this.#hold(draft, { sequence, signal: undefined, steps, isEncoded: true });
   }
 
   #queueOf(key: Key): KeyQueue {

@@ -3,6 +3,7 @@
  * its queue when another call on a key of its group comes, or when it does not end with its first response.
  */
 
+import { HengeError } from '../base/errors.js';
 import type { Call, CallTracker } from '../calls/call.js';
 import type { Draft } from '../calls/request.js';
 import type { KeyQueue } from './key-queue.js';
@@ -71,8 +72,9 @@ class SoleWrite implements CallTracker {
     return value;
   }
 
-  failed(): void {
-    this.vacate();
+  failed(error: Error): void {
+    if (error instanceof HengeError && error.maybeApplied) this.enqueue().failed(error);
+    else this.vacate();
   }
 
   enqueue(): Place {

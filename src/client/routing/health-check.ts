@@ -6,6 +6,7 @@
 import { Opcode, type ResponseFrame } from '../../protocol/index.js';
 import { closedError } from '../base/errors.js';
 import { rawDraft } from '../calls/request.js';
+import { copiesOf } from './quorum.js';
 import type { RequestRouter } from './request-router.js';
 
 /** The result of `health()`. */
@@ -23,8 +24,8 @@ interface NodeStats {
   readonly isFenced?: boolean;
 }
 
-/** Never rejects: errors become problems. */
-export async function checkHealth(router: RequestRouter, deadlineMs: number): Promise<Health> {
+/** Never rejects: errors become problems. `ackFlags`: the client's default level of writes. */
+export async function checkHealth(router: RequestRouter, deadlineMs: number, ackFlags: number): Promise<Health> {
   const deadlineAt = router.now + deadlineMs;
   try {
     if (router.isClosing) throw closedError();
@@ -35,6 +36,8 @@ export async function checkHealth(router: RequestRouter, deadlineMs: number): Pr
   const msLeft = Math.max(1, router.msLeft(deadlineAt));
   const found = await Promise.all(router.leaders.map((name) => problemOf(router, name, msLeft)));
   const problems = found.filter((problem) => problem !== undefined);
+  if (ackFlags !== 0 && copiesOf(router.topology) === 'short')
+    problems.push("too few copies are there for writes at the client's `ack`");
   return { ok: problems.length === 0, problems };
 }
 

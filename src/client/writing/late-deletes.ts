@@ -4,6 +4,12 @@
  *
  * A late delete tells its node when it was called, and the node spares what was written since
  * (native/commands/repeats.h). So it may be sent at any time, and any number of times.
+ *
+ * The client's own calls on the key keep their order around it:
+ *
+ *   an earlier write    the delete counts as called when that can run no more
+ *   a later set         ends the debt if it succeeds
+ *   another later one   waits for the delivery, since it builds on the value
  */
 
 import { Opcode, RequestFlag } from '../../protocol/index.js';
@@ -11,18 +17,20 @@ import { type Slot, slotOf } from '../../ring/index.js';
 import { shown } from '../base/arguments.js';
 import { closedError, HengeError, wrongArgument } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { eventLoop } from '../base/timers.js';
+import { eventLoop, setTimeout } from '../base/timers.js';
 import { Mark, ResultKind } from '../calls/call.js';
 import { firstTryBytes } from '../calls/doubt.js';
 import { Draft } from '../calls/request.js';
 import type { NodeLink } from '../connection/link.js';
 import type { ClockReading } from '../connection/node-clock.js';
 import type { KeyQueue } from '../order/key-queue.js';
-import type { KeyQueues } from '../order/key-queues.js';
+import type { KeyQueues, WriteWatcher } from '../order/key-queues.js';
 import { idOf } from '../order/key-table.js';
+import { isBlind, type Place } from '../order/place.js';
 import { copiesOf } from '../routing/quorum.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import { reported } from './follow-ups.js';
+import { StrayWrites } from './stray-writes.js';
 import type { Writes } from './writes.js';
 
 /** The option of a client for deletes that fail. */
@@ -51,6 +59,8 @@ export interface DeleteCounts {
 const KEYS_MAX = 100_000;
 const KEY_BYTES_MAX = 16 * 2 ** 20;
 const ROUND_MS = 100;
+/** The same for a key on which a later write waits. */
+const AWAITED_ROUND_MS = 20;
 /** Late deletes in flight to one node. The app's calls have just got it back too. */
 const BATCH_MAX = 256;
 const DEADLINE_MS = 2_000;
@@ -62,15 +72,15 @@ interface DeleteCall {
   readonly flags: number;
   readonly calledAt: number;
   readonly sequence: number;
-  /** An earlier write of this client was open on the key. It may have run later than this call was made. */
+  /** An earlier write of this client was open on the key, or stray. It may run later than this call was made. */
   readonly isBehind: boolean;
 }
 
 interface Debt extends DeleteCall {
   readonly id: string;
-  /** The client's other calls on the key, if there were any when this one failed, and the last of those. */
-  readonly queue: KeyQueue | undefined;
-  readonly failedAfter: number;
+  /** The client's other calls on the key, if there were any since this one failed, and the last that it waits for. */
+  queue: KeyQueue | undefined;
+  awaitedUpTo: number;
   /** Later writes than this are spared. Undefined until the earlier writes have ended. */
   sparesAfter: number | undefined;
   /** Too few copies were there for its level. */
@@ -84,7 +94,8 @@ interface LateDeleteParts {
   readonly near: { forget(key: Key): void } | undefined;
 }
 
-export class LateDeletes {
+export class LateDeletes implements WriteWatcher {
+  readonly #strays: StrayWrites;
   readonly #bySlot = new Map<Slot, Map<string, Debt>>();
   readonly #counts = { waiting: 0, delivered: 0, givenUp: 0 };
   #keyBytes = 0;
@@ -98,7 +109,14 @@ export class LateDeletes {
     private readonly parts: LateDeleteParts,
     private readonly isOn: boolean,
     private readonly undeleted: (keys: readonly Key[], error: HengeError) => void,
-  ) {}
+  ) {
+    this.#strays = new StrayWrites(parts.router);
+    if (isOn) parts.queues.watcher = this;
+  }
+
+  get isWatching(): boolean {
+    return this.#counts.waiting > 0;
+  }
 
   get counts(): DeleteCounts {
     return { ...this.#counts };
@@ -109,6 +127,10 @@ export class LateDeletes {
     return this.isOn && error instanceof HengeError && error.retryable;
   }
 
+  isBehind(key: Key): boolean {
+    return this.parts.queues.isBeingWritten(key) || this.#strays.has(key);
+  }
+
   /** Runs a plain delete. Hot path: one reading of the clock, and one promise. */
   attempt(draft: Draft, send: () => Promise<boolean>): Promise<boolean> {
     if (!this.isOn) return send();
@@ -116,7 +138,7 @@ export class LateDeletes {
     const { flags } = draft;
     const key = typeof draft.key === 'string' ? draft.key : Buffer.from(draft.key);
     const calledAt = router.now;
-    const isBehind = queues.isBeingWritten(key);
+    const isBehind = this.isBehind(key);
     const result = send();
     const sequence = queues.lastSequence;
     return result.catch((error) => {
@@ -140,16 +162,60 @@ export class LateDeletes {
     // One delete stands for both. Calls with different deadlines may fail in any order.
     const last = known !== undefined && known.sequence > call.sequence ? known : call;
     const flags = known === undefined ? call.flags : strongerOf(known.flags, call.flags);
-    const [queue, failedAfter] = [queues.observe(key), queues.lastSequence];
+    const [queue, awaitedUpTo] = [queues.observe(key), queues.lastSequence];
     const sparesAfter = last.isBehind ? undefined : last.calledAt;
     if (known !== undefined) this.#remove(known);
     const debts = this.#bySlot.get(slot) ?? new Map<string, Debt>();
-    const debt: Debt = { ...last, key, id, flags, queue, failedAfter, sparesAfter, isOnlyOnLeader: false };
+    const debt: Debt = { ...last, key, id, flags, queue, awaitedUpTo, sparesAfter, isOnlyOnLeader: false };
     this.#bySlot.set(slot, debts.set(id, debt));
     this.#counts.waiting++;
     this.#keyBytes += id.length;
     this.#isDue(debt);
     this.#endRounds ??= router.every(ROUND_MS, () => this.deliver());
+  }
+
+  failed(queue: KeyQueue, { opcode }: Place, error: Error): void {
+    if (this.#isClosed || !(error instanceof HengeError)) return;
+    if (opcode === Opcode.DELETE) {
+      // The delete is owed some microtasks later, and must still learn of the writes that have followed it.
+      queue.observers++;
+      void Promise.resolve().then(() => eventLoop.nextTick(() => leave(queue)));
+    } else if (error.maybeApplied && error.code !== 'NOT_ENOUGH_REPLICAS' && opcode !== Opcode.TOUCH)
+      this.#strays.add(queue.key);
+  }
+
+  before(write: Draft, sequence: number): void {
+    const { queues } = this.parts;
+    const debt = this.#debtOf(write.key);
+    if (debt === undefined || debt.sequence >= sequence || write.opcode === Opcode.TOUCH) return;
+    if (isBlind(write)) {
+      debt.queue ??= queues.observeAlways(debt.key);
+      debt.awaitedUpTo = Math.max(debt.awaitedUpTo, sequence);
+    } else if (!debt.isOnlyOnLeader) {
+      const draft = new Draft().begin(Opcode.DELETE, debt.key, ResultKind.DONE, write.deadlineMs);
+      const run = (deadlineMs: number): Promise<void> => this.#deliverFirst(debt.key, sequence, deadlineMs);
+      // The write reports its own failure.
+      queues.sendAhead(draft, sequence, { run, madeAs: debt.sequence }).catch(() => undefined);
+    }
+  }
+
+  /** Runs ahead of the write with this number, and for as long as that may wait. */
+  async #deliverFirst(key: Key, sequence: number, deadlineMs: number): Promise<void> {
+    const { router } = this.parts;
+    const deadlineAt = router.now + deadlineMs;
+    for (let isFirst = true; ; isFirst = false) {
+      const debt = this.#debtOf(key);
+      if (debt === undefined || debt.sequence >= sequence || debt.isOnlyOnLeader) return;
+      if (router.isCutOff || router.now >= deadlineAt) throw new HengeError('DEADLINE', 'the delete is still owed');
+      const link = router.soundLeaderOf(slotOf(key));
+      if (link !== undefined) await this.#deliverTo(link, [debt]);
+      if (this.#isOwed(debt) && (link === undefined || !isFirst))
+        await new Promise((resolve) => setTimeout(resolve, AWAITED_ROUND_MS));
+    }
+  }
+
+  #debtOf(key: Key): Debt | undefined {
+    return this.#bySlot.get(slotOf(key))?.get(idOf(key));
   }
 
   /** Sends what can be sent now. */
@@ -171,6 +237,7 @@ export class LateDeletes {
 
   close(): void {
     this.#isClosed = true;
+    this.#strays.close();
     for (const debts of this.#bySlot.values()) for (const debt of debts.values()) this.#giveUp(debt, closedError());
   }
 
@@ -178,21 +245,21 @@ export class LateDeletes {
   #isDue(debt: Debt): boolean {
     const { router } = this.parts;
     const earliest = debt.queue?.earliest ?? Number.POSITIVE_INFINITY;
-    if (earliest >= debt.sequence) debt.sparesAfter ??= router.now;
-    return earliest > debt.failedAfter && !(debt.isOnlyOnLeader && copiesOf(router.topology) === 'short');
+    if (earliest >= debt.sequence && !this.#strays.has(debt.key)) debt.sparesAfter ??= router.now;
+    return earliest > debt.awaitedUpTo && !(debt.isOnlyOnLeader && copiesOf(router.topology) === 'short');
   }
 
   async #deliverTo({ clock }: NodeLink, debts: readonly Debt[]): Promise<void> {
-    if (clock === undefined) {
-      const error = new HengeError('UNSUPPORTED', 'the node of these keys is too old for late deletes: upgrade it');
-      for (const debt of debts) this.#giveUp(debt, error);
-      return;
-    }
     const sinceMs = this.parts.router.now;
     const readings: ClockReading[] = [];
     while (readings.length < READINGS) {
-      const reading = await clock.read();
-      if (reading === undefined) return;
+      const reading = await clock?.read();
+      if (reading === undefined) {
+        if (clock !== undefined && !clock.isUnsupported) return;
+        const error = new HengeError('UNSUPPORTED', 'the node of these keys is too old for late deletes: upgrade it');
+        for (const debt of debts) this.#giveUp(debt, error);
+        return;
+      }
       if (reading.askedAt >= sinceMs) readings.push(reading);
     }
     const best = readings.reduce((a, b) => (b.heardAt - b.askedAt < a.heardAt - a.askedAt ? b : a));
@@ -207,6 +274,7 @@ export class LateDeletes {
     const { router, writes, near } = this.parts;
     const isOverwritten = (debt.queue?.overwrittenBy ?? 0) > debt.sequence;
     const copies = copiesOf(router.topology);
+    debt.sparesAfter ??= router.now;
     const flags = copies === 'enough' ? debt.flags : debt.flags & ~RequestFlag.LEVEL_MASK;
     try {
       if (this.#isOwed(debt) && !isOverwritten) await writes.issue(draftOf(debt, flags, reading));
@@ -235,7 +303,7 @@ export class LateDeletes {
     if (debts?.get(id) !== debt) return false;
     debts.delete(id);
     if (debts.size === 0) this.#bySlot.delete(slotOf(key));
-    if (queue !== undefined && --queue.observers === 0) queue.release();
+    if (queue !== undefined) leave(queue);
     this.#keyBytes -= id.length;
     if (--this.#counts.waiting > 0) return true;
     this.#endRounds?.();
@@ -249,11 +317,18 @@ export class LateDeletes {
     const keys = this.#untold.get(error.message) ?? [];
     this.#untold.set(error.message, keys);
     if (keys.push(key) > 1) return;
-    eventLoop.nextTick(() => {
+    const tell = (): void => {
       this.#untold.delete(error.message);
       this.undeleted(keys, error);
-    });
+    };
+    // The deletes of a long list fail one by one.
+    if (error.code === 'QUEUE_FULL') setTimeout(tell, ROUND_MS);
+    else eventLoop.nextTick(tell);
   }
+}
+
+function leave(queue: KeyQueue): void {
+  if (--queue.observers === 0) queue.release();
 }
 
 function draftOf({ key, sparesAfter }: Debt, flags: number, reading: ClockReading): Draft {

@@ -201,7 +201,8 @@ const HELP: Readonly<Record<Spelling, string>> = {
   onPartition: 'serve|fence  when the registry is unreachable: keep serving, or refuse writes (default: serve)',
   leaseTtl: "TIME  TTL of the node's lease; failover starts by its end (default: 3s; 10s with kubernetes:NAME)",
   suspectAfter:
-    'TIME  silence after which the node fails over, unless it objects (default: 300ms; none with a raised --lease-ttl)',
+    `TIME  silence, at least ${SILENT_MS_MIN}ms, after which the node fails over unless it objects ` +
+    '(default: 300ms; --lease-ttl, if that is raised)',
   deadTimeout: 'TIME  time after which a node that is down counts as dead and is re-replicated (default: 30s)',
   grace: 'TIME  alias of --dead-timeout',
   rejoinWindow: 'TIME  replaces --dead-timeout after a graceful shutdown of a node with an --arena (default: 10m)',

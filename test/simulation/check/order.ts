@@ -15,6 +15,7 @@
 import type { Facts } from './facts.js';
 import type { Complaint } from './history.js';
 import { LAG_MS_MAX } from './lag.js';
+import { sparesAfterMs } from './late-deletes.js';
 import {
   type Action,
   apply,
@@ -131,7 +132,7 @@ class Replay {
     let branches: readonly Branch[] = [{ state: undefined, applied: 0n }];
     for (const step of this.steps) {
       if (!isRead(step.action) && step.call.outcome !== 'failed') {
-        if (step.call.outcome === 'unknown') doubts.push(step.action);
+        if (step.call.outcome === 'unknown') doubts.push(step.action, ...(this.#runsTwice(step) ? [step.action] : []));
         else branches = branches.flatMap((branch) => advance(branch, step));
         if (branches.length === 0) return step;
         if (doubts.length > 0) branches = withLateWrites(branches, doubts);
@@ -141,6 +142,16 @@ class Replay {
       this.#states.push(branches.map(({ state }) => state));
     }
     return undefined;
+  }
+
+  /** A failed delete may have run, and its late delivery may then meet a write that followed it closely. */
+  #runsTwice({ call, action }: Step): boolean {
+    if (action.kind !== 'delete' || action.ifVersion !== undefined) return false;
+    const writes = this.steps.filter((step) => !isRead(step.action)).map((step) => step.call);
+    const earlier = writes.filter(({ number }) => number < call.number);
+    const untilMs = sparesAfterMs(call, earlier, this.key, this.facts);
+    const isClose = writes.some(({ number, beganMs }) => number > call.number && beganMs <= untilMs);
+    return this.facts.excuses.allow('lateDelete', isClose);
   }
 
   #mayRead(read: Step, position: number): boolean {
