@@ -42,9 +42,14 @@ Channels::Channels(ConnectionTable& connections, Outboxes& outboxes, Worker& wor
       budget_(budget),
       clock_(std::move(clock)),
       origin_(originOf(worker, clock_())),
+      workerBit_(1U << worker.store().workerIndex()),
       lostFeeds_(worker.store().side().header().lostFeeds),
       feeds_(connections, outboxes),
-      sources_(worker, feeds_, topics_, *this) {}
+      sources_(worker, feeds_, topics_, *this) {
+  // The feeds of this worker's predecessor have ended with it.
+  if ((lostFeeds_.feedingWorkers.fetch_and(~workerBit_) & workerBit_) != 0)
+    lostFeeds_.missedUntilMs.store(clock_() / NANOSECONDS_PER_MS + Sources::DOUBT_MS);
+}
 
 Channels::Admission Channels::admit(Connection& client) {
   look();
@@ -299,7 +304,9 @@ void Channels::sinkUp(int32_t connection, bool isSibling) {
   sink.connection = connection;
   sink.heardAtMs = sink.pingedAtMs = feeds_.nowMs;
   sink.isSibling = isSibling;
-  if (!isSibling) sources_.widen(Reach::SIBLINGS);
+  if (isSibling) return;
+  lostFeeds_.feedingWorkers.fetch_or(workerBit_);
+  sources_.widen(Reach::SIBLINGS);
 }
 
 void Channels::noteBytes(int32_t connection) {

@@ -147,6 +147,7 @@ class Channels final : private Sources::Listener {
   Budget& budget_;
   const Clock clock_;
   const uint64_t origin_;
+  const uint32_t workerBit_;
   LostFeeds& lostFeeds_;
   Feeds feeds_;
   Topics topics_;

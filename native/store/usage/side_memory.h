@@ -40,6 +40,7 @@ struct alignas(4096) Notebook {
 struct LostFeeds {
   std::atomic<uint64_t> missedUntilMs;  // a feed to another node has ended
   std::atomic<uint64_t> owedUntilMs;    // and a message was acknowledged without it
+  std::atomic<uint32_t> feedingWorkers;  // a bit for each that has had a feed to another node
 };
 
 // The table of ../shown_versions.h, with a set for each segment. A key needs 32,768 writes in doubt to get here.
