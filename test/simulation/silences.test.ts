@@ -329,6 +329,17 @@ describe('a delete that fails in an outage', () => {
     expect(await run(story, (cache) => cache.getMany(KEYS))).toEqual(KEYS.map(() => 2));
   });
 
+  it('at `all` runs while a replica is away, and holds up no write that needs fewer copies', async () => {
+    using story = await begin({ rf: 3, nodes: 3 });
+    const [other] = KEYS.slice(1) as [string];
+    (story.copiesOf(0)[2] as SimNode).crash(false);
+    await story.wait(3_000);
+    await story.call((cache) => cache.deleteMany([KEY, other], { ack: 'all' }));
+    expect(await run(story, (cache) => cache.append(KEY, 'new', { ack: 'quorum' }))).toBe(3);
+    await story.wait(1_000);
+    expect(await run(story, (cache) => cache.getMany([KEY, other]))).toEqual(['new', undefined]);
+  });
+
   it("spares the client's own later set, whatever the clocks say", async () => {
     using story = await begin({ clockOffsetMsMax: 5_000 });
     await story.wait(3_000);

@@ -27,7 +27,7 @@ import type { KeyQueue } from '../order/key-queue.js';
 import type { KeyQueues, WriteWatcher } from '../order/key-queues.js';
 import { idOf } from '../order/key-table.js';
 import { isBlind, type Place } from '../order/place.js';
-import { copiesOf } from '../routing/quorum.js';
+import { copiesOf, isAnyAway, mayLackCopy } from '../routing/quorum.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import { reported } from './follow-ups.js';
 import { StrayWrites } from './stray-writes.js';
@@ -54,6 +54,9 @@ export interface DeleteCounts {
   /** See the event `undeleted`. */
   readonly givenUp: number;
 }
+
+const { LEVEL_MASK, LOCAL } = RequestFlag;
+const WriteLevel = { ONE: 0, QUORUM: 1, ALL: 2 } as const;
 
 /** The bounds of the backlog, which then takes some 40 MiB. */
 const KEYS_MAX = 100_000;
@@ -83,8 +86,13 @@ interface Debt extends DeleteCall {
   awaitedUpTo: number;
   /** Later writes than this are spared. Undefined until the earlier writes have ended. */
   sparesAfter: number | undefined;
-  /** Too few copies were there for its level. */
-  isOnlyOnLeader: boolean;
+  /** It has run below its level, for which too few copies were there. */
+  isUnconfirmed: boolean;
+}
+
+interface AwaitingWrite {
+  readonly sequence: number;
+  readonly level: number;
 }
 
 interface LateDeleteParts {
@@ -166,7 +174,7 @@ export class LateDeletes implements WriteWatcher {
     const sparesAfter = last.isBehind ? undefined : last.calledAt;
     if (known !== undefined) this.#remove(known);
     const debts = this.#bySlot.get(slot) ?? new Map<string, Debt>();
-    const debt: Debt = { ...last, key, id, flags, queue, awaitedUpTo, sparesAfter, isOnlyOnLeader: false };
+    const debt: Debt = { ...last, key, id, flags, queue, awaitedUpTo, sparesAfter, isUnconfirmed: false };
     this.#bySlot.set(slot, debts.set(id, debt));
     this.#counts.waiting++;
     this.#keyBytes += id.length;
@@ -191,24 +199,25 @@ export class LateDeletes implements WriteWatcher {
     if (isBlind(write)) {
       debt.queue ??= queues.observeAlways(debt.key);
       debt.awaitedUpTo = Math.max(debt.awaitedUpTo, sequence);
-    } else if (!debt.isOnlyOnLeader) {
+    } else if (!debt.isUnconfirmed) {
+      const ahead = { sequence, level: write.flags & LEVEL_MASK };
       const draft = new Draft().begin(Opcode.DELETE, debt.key, ResultKind.DONE, write.deadlineMs);
-      const run = (deadlineMs: number): Promise<void> => this.#deliverFirst(debt.key, sequence, deadlineMs);
+      const run = (deadlineMs: number): Promise<void> => this.#deliverFirst(debt.key, ahead, deadlineMs);
       // The write reports its own failure.
       queues.sendAhead(draft, sequence, { run, madeAs: debt.sequence }).catch(() => undefined);
     }
   }
 
-  /** Runs ahead of the write with this number, and for as long as that may wait. */
-  async #deliverFirst(key: Key, sequence: number, deadlineMs: number): Promise<void> {
+  /** Runs ahead of a write for as long as that may wait, and needs no more copies than that does. */
+  async #deliverFirst(key: Key, { sequence, level }: AwaitingWrite, deadlineMs: number): Promise<void> {
     const { router } = this.parts;
     const deadlineAt = router.now + deadlineMs;
     for (let isFirst = true; ; isFirst = false) {
       const debt = this.#debtOf(key);
-      if (debt === undefined || debt.sequence >= sequence || debt.isOnlyOnLeader) return;
+      if (debt === undefined || debt.sequence >= sequence || debt.isUnconfirmed) return;
       if (router.isCutOff || router.now >= deadlineAt) throw new HengeError('DEADLINE', 'the delete is still owed');
       const link = router.soundLeaderOf(slotOf(key));
-      if (link !== undefined) await this.#deliverTo(link, [debt]);
+      if (link !== undefined) await this.#deliverTo(link, [debt], level);
       if (this.#isOwed(debt) && (link === undefined || !isFirst))
         await new Promise((resolve) => setTimeout(resolve, AWAITED_ROUND_MS));
     }
@@ -246,10 +255,18 @@ export class LateDeletes implements WriteWatcher {
     const { router } = this.parts;
     const earliest = debt.queue?.earliest ?? Number.POSITIVE_INFINITY;
     if (earliest >= debt.sequence && !this.#strays.has(debt.key)) debt.sparesAfter ??= router.now;
-    return earliest > debt.awaitedUpTo && !(debt.isOnlyOnLeader && copiesOf(router.topology) === 'short');
+    const awaitsCopies = debt.isUnconfirmed && this.#levelMax < (debt.flags & LEVEL_MASK) && isAnyAway(router.topology);
+    return earliest > debt.awaitedUpTo && !awaitsCopies;
   }
 
-  async #deliverTo({ clock }: NodeLink, debts: readonly Debt[]): Promise<void> {
+  /** The highest level for which the copies are there. */
+  get #levelMax(): number {
+    const { topology } = this.parts.router;
+    if (copiesOf(topology) !== 'enough') return WriteLevel.ONE;
+    return mayLackCopy(topology) ? WriteLevel.QUORUM : WriteLevel.ALL;
+  }
+
+  async #deliverTo({ clock }: NodeLink, debts: readonly Debt[], levelMax: number = WriteLevel.ALL): Promise<void> {
     const sinceMs = this.parts.router.now;
     const readings: ClockReading[] = [];
     while (readings.length < READINGS) {
@@ -264,18 +281,21 @@ export class LateDeletes implements WriteWatcher {
     }
     const best = readings.reduce((a, b) => (b.heardAt - b.askedAt < a.heardAt - a.askedAt ? b : a));
     for (let at = 0; at < debts.length; at += BATCH_MAX) {
-      const outcomes = await Promise.all(debts.slice(at, at + BATCH_MAX).map((debt) => this.#send(debt, best)));
+      const outcomes = await Promise.all(
+        debts.slice(at, at + BATCH_MAX).map((debt) => this.#send(debt, best, levelMax)),
+      );
       if (!outcomes.includes(true)) return;
     }
   }
 
   /** False: it stays for the next round. */
-  async #send(debt: Debt, reading: ClockReading): Promise<boolean> {
+  async #send(debt: Debt, reading: ClockReading, levelMax: number): Promise<boolean> {
     const { router, writes, near } = this.parts;
     const isOverwritten = (debt.queue?.overwrittenBy ?? 0) > debt.sequence;
-    const copies = copiesOf(router.topology);
     debt.sparesAfter ??= router.now;
-    const flags = copies === 'enough' ? debt.flags : debt.flags & ~RequestFlag.LEVEL_MASK;
+    const wanted = Math.min(debt.flags & LEVEL_MASK, levelMax);
+    const level = Math.min(wanted, this.#levelMax);
+    const flags = (debt.flags & ~LEVEL_MASK) | level;
     try {
       if (this.#isOwed(debt) && !isOverwritten) await writes.issue(draftOf(debt, flags, reading));
     } catch (error) {
@@ -283,8 +303,8 @@ export class LateDeletes implements WriteWatcher {
       return !this.#isOwed(debt);
     }
     near?.forget(debt.key);
-    debt.isOnlyOnLeader = copies === 'short' && flags !== debt.flags && !isOverwritten;
-    if (!debt.isOnlyOnLeader && this.#remove(debt)) this.#counts.delivered++;
+    debt.isUnconfirmed = level < wanted && isAnyAway(router.topology) && !isOverwritten;
+    if (!debt.isUnconfirmed && this.#remove(debt)) this.#counts.delivered++;
     return true;
   }
 
@@ -341,6 +361,5 @@ function draftOf({ key, sparesAfter }: Debt, flags: number, reading: ClockReadin
 
 /** The higher level, and local only if both are. */
 function strongerOf(one: number, other: number): number {
-  const { LEVEL_MASK, LOCAL } = RequestFlag;
   return Math.max(one & LEVEL_MASK, other & LEVEL_MASK) | (one & other & LOCAL);
 }

@@ -11,7 +11,7 @@ import type { SeenEntry } from '../check/entries.js';
 import type { TagHit, TagInvalidation } from '../check/tag-faults.js';
 import type { SimClient } from './client.js';
 import { keyOf } from './keys.js';
-import { ownKeysOf, tagsInDoubt } from './tag-keys.js';
+import { ownKeysOf, placed, tagsInDoubt } from './tag-keys.js';
 import type { World } from './world.js';
 
 const READS = ['get', 'get', 'get', 'getKnown', 'getStale', 'getOrSet', 'getOrSet', 'getOrSet'] as const;
@@ -324,7 +324,7 @@ export class TagWorkload {
   async #forget(client: SimClient): Promise<void> {
     if (!this.random.chance(this.#forgetChance)) return;
     const key = this.random.pick(ownKeysOf(this.random.pick(this.#tags)));
-    const { outcome } = await client.call((henge) => henge.delete(key), UNLIMITED);
+    const { outcome } = await client.call((henge) => henge.delete(placed(key)), UNLIMITED);
     this.world.note(`forget ${JSON.stringify(key)}: ${outcome}`);
   }
 }
