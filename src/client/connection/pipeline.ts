@@ -582,8 +582,8 @@ export class Pipeline implements FrameSink, Flushed, Sender {
       isBatchThinner ||= isUnsent;
       // A call that waits for replicas says nothing about their leader. An overloaded node needs no breaker, which
       // would move its reads to other busy nodes.
-      const isOwnDelay =
-        call.isServedAtOnce && !call.is(Mark.SHORTENED) && (!this.window.isOverloaded || this.isHeldBack);
+      const isShortened = call.is(Mark.SHORTENED) || this.window.hasShortened(call);
+      const isOwnDelay = call.isServedAtOnce && !isShortened && (!this.window.isOverloaded || this.isHeldBack);
       if (!isUnsent && isOwnDelay && (!isBehind || this.isHeldBack)) this.vitals.timedOut();
     }
     if (isBatchThinner) this.#rewrite();

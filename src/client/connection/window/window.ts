@@ -184,6 +184,12 @@ export class Window {
     if (ticket.fetchesValue && this.#isSound) ticket.renew(bulk.progressAt);
   }
 
+  /** Whether the call has waited here for most of its deadline, and so has left its node little time. */
+  hasShortened(call: Call): boolean {
+    const ticket = call.pacing && ticketOf(call);
+    return ticket?.wasPaced === true && 2 * (call.deadlineAt - call.issuedAt) < ticket.deadlineMs;
+  }
+
   /** In an overload every list waits. One that is no larger than a single call keeps its deadline, also afterwards. */
   #fixDeadlineIfShort({ bulk, expectedBytes }: Ticket<Lane>): void {
     if (this.isOverloaded && bulk && bulk.size * expectedBytes < PROGRESS_BYTES) bulk.renewsDeadlines = false;
