@@ -192,7 +192,7 @@ const ALL: readonly Scene[] = [
     upTo(WORLD_SEEDS).map((seed) => usual(`world ${name}, seed ${seed}`, { ...world, seed }, CALLS)),
   ),
   ...Object.entries(QUORUM_WORLDS).flatMap(([name, world]) =>
-    upTo(QUORUM_SEEDS).map((seed) => keptOrder(`quorum: ${name}, seed ${seed}`, quorumWorldOf(world, seed))),
+    upTo(QUORUM_SEEDS).map((seed) => keptOrder(`quorum: ${name}, seed ${seed}`, world, seed)),
   ),
   ...upTo(RETURN_ROUNDS * STORIES.length)
     .map(returnsPlotOf)
@@ -298,11 +298,16 @@ const ALL: readonly Scene[] = [
 
 export const SCENES: ReadonlyMap<string, Scene> = new Map(ALL.map((one) => [one.name, one]));
 
-function keptOrder(name: string, options: RunOptions): Scene {
+function keptOrder(name: string, world: Parameters<typeof quorumWorldOf>[0], seed: number): Scene {
+  const options = quorumWorldOf(world, seed);
+  // Few failovers last longer than the life of a twin.
+  if (options.hasTwins) {
+    const optionsOf = (at: number): RunOptions => quorumWorldOf(world, seed + QUORUM_SEEDS * (at - 1));
+    return searching(name, STRIKE_SEEDS_MAX, optionsOf, [CALLS, reached(OUTLIVED)]);
+  }
   const hasStandIns =
     options.world?.onPartition === 'serve' && options.faults?.every((fault) => fault.startsWith('replica set'));
-  const states = [...(hasStandIns ? ['worker.possible-loss'] : []), ...(options.hasTwins ? [OUTLIVED] : [])];
-  return usual(name, options, CALLS, ...states.map((state) => reached(state)));
+  return usual(name, options, CALLS, ...(hasStandIns ? [reached('worker.possible-loss')] : []));
 }
 
 function tookTurns(seed: number): Scene {
