@@ -172,7 +172,7 @@ Status Commits::tryCommit(std::vector<Change>* changes, uint8_t level, uint8_t a
 void Commits::draft(const Entry& entry, Change* change) {
   const Operation& operation = change->operation;
   const Record record = entry.exists() ? Record(view_, entry.offset()) : Record();
-  Draft& draft = change->draft = isTouch(*change) ? record.draft() : Draft();
+  Draft& draft = change->draft = isTouch(*change) ? draftOfTouch(store_, operation, record) : Draft();
   draft.expiresAt = change->expiresAt;
   const uint64_t lifeMs = change->isOfMiss ? MISS_TOMBSTONE_LIFE_MS : TOMBSTONE_LIFE_MS;
   if (operation.opcode == Opcode::DELETE) fillTombstone(&draft, change->place, store_.cachedNowMs() + lifeMs);

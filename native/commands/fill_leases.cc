@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "../store/usage/load_notes.h"
+
 namespace henge {
 
 namespace {
@@ -16,7 +18,32 @@ bool hasNoTrace(Store& store, const Operation& operation) {
   return std::max(forgottenTime, mark == nullptr ? 0 : mark->time) <= operation.ifVersion.time;
 }
 
+// Whether this node has given the moment, and has led the slot ever since.
+bool isOwnMoment(const View& view, const Operation& write) {
+  return write.ifVersion.node == view.nodeNumber && write.ifVersion.epoch >= view.slots[write.slot].leaderEpoch;
+}
+
 }  // namespace
+
+Draft draftOfTouch(Store& store, const Operation& operation, const Record& record) {
+  Draft draft = record.draft();
+  const uint16_t lease = record.times().lease;
+  if (lease != 0 && LoadNotes::in(store.side()).has(operation.hash)) draft.lease = lease;
+  return draft;
+}
+
+// A load that an earlier leader has let begin is in no note here, and may meet one of this leader's.
+void noteOlderData(Store& store, const Operation& operation, const Version& version, const Version& base) {
+  LoadNotes& notes = LoadNotes::in(store.side());
+  const Version& moment = operation.ifVersion;
+  const bool isResult = isLoadResult(operation);
+  const bool isUnknown = isResult && !isOwnMoment(store.view(), operation);
+  if (isProvisional(version) || !(isUnknown || notes.has(operation.hash))) return;
+  if (isResult) notes.note(operation.hash, version, {moment.epoch, moment.time + 1, moment.node}, version.time);
+  else if (operation.opcode == protocol::Opcode::SET) notes.lose(operation.hash, version.time);
+  else if (operation.opcode == protocol::Opcode::TOUCH && !base.isZero())
+    notes.note(operation.hash, version, notes.dataOf(operation.hash, base), version.time);
+}
 
 // The present time in the format of Times::lease; never 0.
 uint16_t FillLeases::leaseNow() const { return static_cast<uint16_t>((store_.cachedNowMs() / LEASE_TICK_MS | 1) << 1); }
@@ -28,6 +55,7 @@ void FillLeases::lease(const Operation& operation, const Entry& entry, Operation
   const uint32_t ageMs = static_cast<uint16_t>(leaseNow() - given) / 2 * LEASE_TICK_MS;
   const bool isHeld = given != 0 && ageMs < LEASE_HELD_MS;
   if (given == 0 && isHolders(operation)) return;  // the key was written since, so the caller's lease is void
+  if (operation.hasMoment) giveMoment(operation, Record(view_, entry.offset()), met);
   if (isHeld && !isHolders(operation)) {
     if ((lease & LEASE_OPEN) == 0) met->hints |= protocol::Hint::LOADING;
     return;
@@ -36,6 +64,16 @@ void FillLeases::lease(const Operation& operation, const Entry& entry, Operation
   // after the other.
   const bool isOpen = (operation.flags & protocol::RequestFlag::GIVE_BACK) != 0;
   setLease(operation, entry, static_cast<uint16_t>(leaseNow() | (isOpen ? LEASE_OPEN : 0)));
+}
+
+// The first load of a missing key needs no note: it can meet neither a touch nor an older load.
+void FillLeases::giveMoment(const Operation& operation, const Record& record, OperationResult* met) {
+  const Version version = record.version();
+  if (isProvisional(version)) return;
+  met->moment = store_.stampMoment(operation, version);
+  if (record.kind() != RecordKind::ITEM && record.times().lease == 0) return;
+  LoadNotes& notes = LoadNotes::in(store_.side());
+  notes.note(operation.hash, version, notes.dataOf(operation.hash, version), met->moment.time);
 }
 
 // An item that never expires has no room for its lease, so it is copied. If there is no room, the lease is lost.
@@ -75,12 +113,36 @@ Entry FillLeases::findToken(const Operation& operation) const {
   const bool isOwnSuccessor = isSuccessor(tombstone.version()) && tombstone.times().lease != 0 &&
                               tombstone.version().epoch < Coverage(view_).unsureBefore(operation.slot);
   const Version version = isOwnSuccessor ? Version{leaderEpoch, 0, 0} : view_.asWritten(tombstone.version());
+  return version.epoch >= leaderEpoch && !isClearedSince(operation, version) ? entry : Entry();
+}
+
+// A session has no fill lease, so a key that only looks like one loses its token.
+bool FillLeases::isClearedSince(const Operation& operation, const Version& version) const {
   ClearMarks& marks = store_.clears();
-  // A session has no fill lease, so a key that only looks like one loses its token.
-  const bool isCleared =
-      marks.find(operation.key, version, Spares::DATABASES) != nullptr || !(marks.forgotten().version() < version);
-  const bool isGood = version.epoch >= leaderEpoch && !isCleared;
-  return isGood ? entry : Entry();
+  return marks.find(operation.key, version, Spares::DATABASES) != nullptr || !(marks.forgotten().version() < version);
+}
+
+// A missing key needs a moment from after the last failover, for the reasons of findToken(). Its ghost may have been replaced by that
+// of an older version, which the floor then says.
+bool FillLeases::supersedes(const Operation& operation, const Record* record, OperationResult* met) const {
+  const Version& moment = operation.ifVersion;
+  const Slot& slot = view_.slots[operation.slot];
+  const Index index = store_.indexOf(operation.slot);
+  const Version last = record != nullptr ? record->version() : store_.versionOfGone(index, operation);
+  if (last.isZero() || isProvisional(last) || moment.epoch > slot.epoch) return false;
+  const bool isOwn = isOwnMoment(view_, operation);
+  const LoadNotes& notes = LoadNotes::in(store_.side());
+  const Version data = notes.dataOf(operation.hash, last);
+  // A hand-over stays within its epoch, and the new leader's clock has not seen the moment.
+  if (moment < data || (!isOwn && data.epoch == moment.epoch && data.node != moment.node)) {
+    const bool isExact = isOwn && !notes.mayHaveLost(operation.hash, moment.time) && isSideSharedByAll(view_);
+    const bool isLaterWrite = !mayBeOutdated(data) && (moment < data || data.node == view_.nodeNumber);
+    if (isExact || isLaterWrite) met->hints |= protocol::Hint::NEWER;
+    return false;
+  }
+  if (record != nullptr) return true;
+  const bool isForgotten = moment < slot.floor() && !index.findTombstone(operation.hash, operation.slot).exists();
+  return moment.epoch >= slot.leaderEpoch && !isForgotten && !isClearedSince(operation, moment);
 }
 
 bool FillLeases::isToken(const Operation& operation) const {

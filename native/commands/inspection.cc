@@ -12,8 +12,8 @@ namespace {
 
 // Enough for the most and the longest tags that a client accepts.
 constexpr size_t WRAPPING_BYTES_MAX = size_t{4'100} * 1024;
-// The two moments of a tag's marker.
-constexpr uint32_t MARKER_BYTES = 56;
+// More than a tag's marker or the log in a clock takes.
+constexpr uint32_t MARKER_BYTES = 2'048;
 constexpr std::string_view GROUP_OF_TAGS{"\0henge:group:", 13};
 // The clocks of two nodes may differ by this much, and notes have tenths of a second.
 constexpr uint64_t SLACK_MS = 1'000;
@@ -35,7 +35,8 @@ void describeItem(const Index& index, const Record& record, KeyFacts* facts) {
 }
 
 bool isMarker(std::string_view key) {
-  return key.find(reserved::TAG) != key.npos || key.find(GROUP_OF_TAGS) != key.npos;
+  return key.find(reserved::TAG) != key.npos || key.find(GROUP_OF_TAGS) != key.npos ||
+         key.find(reserved::TAG_CLOCK) != key.npos;
 }
 
 // An invalidation deletes the marker, and the next read refills it. So its last removal tells what ended the values.

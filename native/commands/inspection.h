@@ -28,7 +28,7 @@ struct KeyFacts {
   uint64_t expiresAt = 0;
   bool isProtected = false;
   bool wasRead = false;
-  std::string wrapping;  // a value's tags, its head of chunks and its time of freshness; or a tag's marker
+  std::string wrapping;  // a value's tags, its head of chunks and its time of freshness; or a marker or clock
 };
 
 KeyFacts inspect(Store& store, std::string_view key);

@@ -106,6 +106,7 @@ void noteWrite(Store& store, ReplicaLinks& links, const Operation& operation, co
   links.noteWrite(operation.slot, writtenAtMs(draft.version, store.cachedNowMs()), written);
   store.noteUsage(operation, draft);
   store.shown().noteWrite(operation.hash, operation.slot, draft.version);
+  if (draft.mayBeOutdated && draft.kind == RecordKind::ITEM) noteOlderData(store, operation, draft.version, base);
   namespace Kind = protocol::ItemKind;
   const bool isTombstone = draft.kind == RecordKind::TOMBSTONE;
   const bool isTouch = operation.opcode == protocol::Opcode::TOUCH;
@@ -123,7 +124,7 @@ void noteWrite(Store& store, ReplicaLinks& links, const Operation& operation, co
   written->version = draft.version;
   written->base = base;
   // The tombstone of a fill lease is no event: the key was missing before. Only the relay deletes notes.
-  if (store.events().isWatched(operation.key) && draft.lease == 0 && !(isTombstone && reserved::isNote(operation.key)))
+  if (store.events().isWatched(operation.key) && !(isTombstone && (draft.lease != 0 || reserved::isNote(operation.key))))
     store.events().note(isTombstone ? protocol::EventKind::DELETED : protocol::EventKind::WRITTEN, operation.key);
 }
 
@@ -315,8 +316,7 @@ OperationResult Writes::put(const Operation& operation, char* out) {
         if ((flags & protocol::RequestFlag::IF_VERSION) != 0) {
           met->status = record == nullptr ? protocol::Status::NOT_FOUND : protocol::Status::VERSION_MISMATCH;
           if (record != nullptr) met->version = record->version();
-          const bool isMet = record == nullptr ? leases_.isToken(operation) : hasVersion(store_, operation, *record);
-          if (!isMet) return false;
+          if (!meetsCondition(operation, record, met)) return false;
           met->status = protocol::Status::OK;
         } else if (record != nullptr) {
           describe(operation, *record, out, met);
@@ -335,6 +335,12 @@ OperationResult Writes::put(const Operation& operation, char* out) {
   return result;
 }
 
+// For a write with IF_VERSION.
+bool Writes::meetsCondition(const Operation& operation, const Record* record, OperationResult* met) const {
+  if (isLoadResult(operation)) return leases_.supersedes(operation, record, met);
+  return record == nullptr ? leases_.isToken(operation) : hasVersion(store_, operation, *record);
+}
+
 OperationResult Writes::remove(const Operation& operation, char* out) {
   // Notes and batches of the log do no harm if they come back, and are too many for the usual tombstones.
   const bool isRelays = reserved::isOfLinks(operation.key);
@@ -342,7 +348,7 @@ OperationResult Writes::remove(const Operation& operation, char* out) {
   const KeyPlace place{operation.hash, operation.slot};
   return write(operation, 128, false, [&](const Record* record, Draft* draft, OperationResult* met) {
     if (record != nullptr && (operation.flags & protocol::RequestFlag::IF_VERSION) != 0 &&
-        !hasVersion(store_, operation, *record)) {
+        !meetsCondition(operation, record, met)) {
       met->status = protocol::Status::VERSION_MISMATCH;
       met->version = record->version();
       return false;
@@ -396,7 +402,7 @@ OperationResult Writes::touch(const Operation& operation, char* out) {
       return false;
     }
     describe(operation, *record, out, met);
-    *draft = record->draft();
+    *draft = draftOfTouch(store_, operation, *record);
     draft->expiresAt = operation.ttlMs == 0 ? 0 : store_.cachedNowMs() + operation.ttlMs;
     return true;
   });

@@ -50,6 +50,7 @@ class Writes {
   template <typename Decide>
   OperationResult write(const Operation& operation, uint32_t bytesGuess, bool sharesFragments, Decide decide);
   OperationResult put(const Operation& operation, char* out);
+  bool meetsCondition(const Operation& operation, const Record* record, OperationResult* met) const;
   bool endEvicted(Index* index, const Operation& operation, const Verdict& verdict);
   OperationResult stopProbe(const Operation& operation);
   uint32_t queueBytesOf(const Operation& lock);

@@ -27,6 +27,8 @@ constexpr uint32_t RESPONSE_HEADER_BYTES = 12;
 constexpr uint32_t SLOTS = 16384;
 constexpr uint32_t USE_BYTES = 16;
 constexpr uint32_t VERSION_BYTES = 16;
+constexpr uint32_t VERSION_IS_MOMENT = 2;
+constexpr uint32_t VERSION_USE_AT = 14;
 
 namespace Encoding {
 constexpr uint8_t BYTES = 0x00;
@@ -78,6 +80,7 @@ constexpr uint8_t DEGRADED = 0x08;
 constexpr uint8_t LACKING = 0x10;
 constexpr uint8_t FAREWELL = 0x20;
 constexpr uint8_t LOADING = 0x40;
+constexpr uint8_t NEWER = 0x40;
 constexpr uint8_t DESCRIBED = 0x80;
 }  // namespace Hint
 
@@ -196,6 +199,7 @@ constexpr uint8_t COMPARED = 0x80;
 constexpr uint8_t LEASE = 0x10;
 constexpr uint8_t RENEW = 0x40;
 constexpr uint8_t GIVE_BACK = 0x80;
+constexpr uint8_t WANT_MOMENT = 0x20;
 constexpr uint8_t FOR_VALUES = 0x08;
 constexpr uint8_t PROTECT = 0x08;
 constexpr uint8_t IF_PROTECTED = 0x08;

@@ -96,6 +96,10 @@ class Store {
   bool mayHaveEvicted(const Index& index, const Operation& operation) const;
   // Gives a client's write its version and heat. `entry` is the key's record, if any. Returns that one's version.
   Version stampDraft(const Entry& entry, const KeyPlace& place, Draft* draft);
+  // A version above the key's `last` one and below its next, which no write has.
+  Version stampMoment(const Operation& key, const Version& last) {
+    return stamp(segmentOf(key.slot), key.slot, key.hash, last, false);
+  }
   // The slot takes a write, or a floor, from another node.
   void noteArrival(uint16_t slot) { side().header().arrivals.lastMs[slot].store(nowMs_, std::memory_order_relaxed); }
   void countUse(const Operation& operation, const Record& record);

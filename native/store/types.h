@@ -59,6 +59,8 @@ struct Operation {
   // command that is more than a set, whatever its opcode is here.
   bool isProbe = false;
   bool isInvalidation = false;
+  // Of getOrSet (commands/fill_leases.h): a GET asks for a moment, and `ifVersion` is the moment of a load.
+  bool hasMoment = false;
   uint32_t validWrapper = 0;  // the hash of a wrapper that the client has found valid; 0: none
   bool isShortcut = false;  // of a Redis command, which runs again as a transaction if the key's value refuses this
   // What the result says of the item that was met (commands/wrappers.h). With WRAPPER, an item with tags or chunks
@@ -125,6 +127,7 @@ struct OperationResult {
   uint32_t valueBytes = 0;
   // OK: the item's version. VERSION_MISMATCH, EXISTS: the present item's. NOT_FOUND: the key's last known one, or zero.
   Version version;
+  Version moment;              // of a fill lease, if it was asked for; may be zero
   uint64_t saturatedTime = 0;  // of the stored version, if `version` is shown in its place (shown_versions.h)
   uint64_t ttlMs = 0;   // until the item expires, 0: never; NOT_FOUND: until the fill lease's token does, 0: no token
   int64_t number = 0;   // INCREMENT: the new number; APPEND: the new length; UNLOCK: that of the lock's queue

@@ -19,8 +19,8 @@ import { Compressor } from './compression/compressor.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import type { Parts } from './keyspace/operations.js';
 import { LargeValues } from './large/large-values.js';
-import type { LoadEvents } from './loading/fill-base.js';
-import { Flights } from './loading/flight.js';
+import type { LoadEvents } from './loading/flight.js';
+import { Flights } from './loading/flights.js';
 import { type LockCounts, Locks } from './locks/locks.js';
 import { Near, type NearCounts } from './near/near.js';
 import { type ClientSettings, type ConnectOptions, optionsOf, settingsOf } from './options.js';
@@ -357,7 +357,8 @@ export class Henge extends Keyspace implements AsyncDisposable {
 
   /**
    * Releases locks and closes all connections. Open calls and late deletes get a second to finish; later calls fail
-   * with CLOSED. A callback of `withLock` that runs on keeps its lock until it ends.
+   * with CLOSED. Loaders in the background are aborted then. A callback of `withLock` that runs on keeps its lock until
+   * it ends.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -389,6 +390,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
     }
     // Responses may have arrived while this process was blocked.
     if (openCalls() > 0) await new Promise<void>(afterReading);
+    flights.close();
     tags.invalidations.close();
     lateDeletes.close();
     channels.close();

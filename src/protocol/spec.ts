@@ -202,6 +202,8 @@ export const RequestFlag = {
   LEASE: 0x10,
   RENEW: 0x40,
   GIVE_BACK: 0x80,
+  /** GET with LEASE: a response without a value has a moment behind its Meta. Older nodes ignore it. */
+  WANT_MOMENT: 0x20,
   FOR_VALUES: 0x08,
   PROTECT: 0x08,
   /** TOUCH: only if the item is protected from eviction. */
@@ -221,6 +223,9 @@ export const RequestFlag = {
 } as const;
 /** A byte in the extras of a SET with IF_VERSION. 1: an item with tags or chunks refuses the write. */
 export const IF_UNWRAPPED_AT = 22;
+/** That byte within the version. In a SET or DELETE it may also say that the version is the moment of a load. */
+export const VERSION_USE_AT = 14;
+export const VERSION_IS_MOMENT = 2;
 
 /**
  * What a GET is for, in its byte of the encoding: docs/internals/protocol.md, "Hits and misses". From WAS_INVALIDATED
@@ -296,6 +301,8 @@ export const Hint = {
   LACKING: 0x10,
   FAREWELL: 0x20,
   LOADING: 0x40,
+  /** VERSION_MISMATCH to the moment of a load: the key's data is newer for certain. */
+  NEWER: 0x40,
   DESCRIBED: 0x80,
 } as const;
 

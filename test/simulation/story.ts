@@ -62,9 +62,9 @@ export class Story implements Disposable {
     );
   }
 
-  /** A further client, whose calls the test makes itself. */
-  newClient(name: string): SimClient {
-    return new SimClient(this.world, name, this.world.random.fork(), DEADLINE_MS, undefined, {});
+  /** A further client, whose calls the test makes itself. `hasTags`: its tags' keys get slots of this world. */
+  newClient(name: string, hasTags = false): SimClient {
+    return new SimClient(this.world, name, this.world.random.fork(), DEADLINE_MS, undefined, hasTags ? undefined : {});
   }
 
   /** `result` is the error if the call fails. */

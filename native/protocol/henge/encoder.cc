@@ -64,6 +64,7 @@ size_t encodeResponse(char* out, uint32_t id, const Operation& operation, const 
   char* const extras = out + protocol::RESPONSE_HEADER_BYTES;
   char* value = extras;
   if (hasMeta(operation, result)) value = storeMeta(extras, result);
+  if (value != extras && !result.moment.isZero()) value = storeVersion(value, result.moment);
   const bool hasEpoch = result.status == Status::MOVED || (value != extras && isCompared(operation));
   if (hasEpoch) value = store(value, result.epoch);
   char* end = value;

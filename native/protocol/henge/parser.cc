@@ -170,7 +170,10 @@ bool readExtras(const char* extras, Operation* operation, Sentence* sentence) {
   }
   operation->detail = detailOf(extras, *operation);
   if ((operation->flags & Flag::IF_VERSION) != 0) {
-    operation->ifVersion = loadVersion(extras + traitsOf(operation->opcode).extrasBytes);
+    const char* version = extras + traitsOf(operation->opcode).extrasBytes;
+    operation->ifVersion = loadVersion(version);
+    const bool maySupersede = operation->opcode == Opcode::SET || operation->opcode == Opcode::DELETE;
+    operation->hasMoment = maySupersede && version[protocol::VERSION_USE_AT] == protocol::VERSION_IS_MOMENT;
     if ((operation->flags & Flag::IF_ABSENT) != 0)
       return refuse(sentence, "IF_ABSENT and IF_VERSION exclude each other");
   }
@@ -256,6 +259,7 @@ bool parse(std::string_view bytes, const Gate& gate, Request* request, Operation
   request->extras = {extras, header.extrasBytes};
   operation->opcode = static_cast<Opcode>(header.opcode);
   operation->flags = header.flags & shape.flags;
+  operation->hasMoment = operation->opcode == Opcode::GET && (header.flags & Flag::WANT_MOMENT) != 0;
   operation->encoding = header.encoding;
   operation->ttlMs = 0;
   operation->firstTry.earliestMs = 0;

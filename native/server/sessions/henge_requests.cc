@@ -242,6 +242,7 @@ bool HengeRequests::forward(size_t index) {
   Relayed relayed;
   relayed.frame = frameOf(index);
   relayed.flags = operation.flags;
+  if (operation.hasMoment && operation.opcode == Opcode::GET) relayed.flags |= protocol::RequestFlag::WANT_MOMENT;
   if (request.deadlineMs != 0) relayed.deadlineMs = static_cast<uint16_t>(request.deadlineMs - waitedMs(index));
   relayed.isWrite = isWrite(operation.opcode);
   const protocol::Traits& traits = traitsOf(operation.opcode);

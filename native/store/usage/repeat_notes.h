@@ -21,14 +21,14 @@ class alignas(RemovalSet) RepeatNotes {
     Note& oldest = *std::min_element(set, set + WAYS, [](const Note& a, const Note& b) { return a.time < b.time; });
     oldest.time = firstTry.time;
     oldest.epoch = firstTry.epoch;
-    oldest.check = mix(mix(hash, version), firstTry);
+    oldest.check = mixVersion(mixVersion(hash, version), firstTry);
   }
 
   // The first try of the write with this version. Unless it was a repeat, that is the version itself.
   Version madeAt(uint64_t hash, const Version& version) const {
     for (const Note& note : notes_[hash % SETS]) {
       const Version firstTry{note.epoch, note.time, 0};
-      if (!firstTry.isZero() && note.check == mix(mix(hash, version), firstTry)) return firstTry;
+      if (!firstTry.isZero() && note.check == mixVersion(mixVersion(hash, version), firstTry)) return firstTry;
     }
     return version;
   }
@@ -43,12 +43,6 @@ class alignas(RemovalSet) RepeatNotes {
     std::atomic<uint64_t> time;
     std::atomic<uint32_t> epoch;
   };
-
-  static uint64_t mix(uint64_t hash, const Version& version) {
-    constexpr uint64_t ODD = 0x9e3779b97f4a7c15;
-    const uint64_t origin = uint64_t{version.epoch} << 16 | version.node;
-    return folded::multiply(folded::multiply(hash ^ version.time, ODD) ^ origin, ODD);
-  }
 
   Note notes_[SETS][WAYS];
 };

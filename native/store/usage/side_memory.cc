@@ -11,6 +11,7 @@
 #include "../expiry_tree.h"
 #include "../forgotten_keys.h"
 #include "../recent_writes.h"
+#include "load_notes.h"
 #include "repeat_notes.h"
 
 namespace henge {
@@ -18,7 +19,8 @@ namespace henge {
 namespace {
 
 constexpr uint64_t MIB = 1024 * 1024;
-constexpr size_t TABLES_AT = sizeof(SideHeader) + WORKER_INDEXES_MAX * sizeof(Notebook) + sizeof(RepeatNotes);
+constexpr size_t LOAD_NOTES_AT = sizeof(SideHeader) + WORKER_INDEXES_MAX * sizeof(Notebook) + sizeof(RepeatNotes);
+constexpr size_t TABLES_AT = LOAD_NOTES_AT + sizeof(LoadNotes);
 static_assert(TABLES_AT % alignof(RemovalSet) == 0);
 
 uint32_t setsIn(uint64_t bytes) { return static_cast<uint32_t>(std::max<uint64_t>(1, bytes / sizeof(RemovalSet))); }
@@ -85,6 +87,8 @@ std::unique_ptr<SideMemory> SideMemory::attach(const Header& arena) {
   if (descriptor >= 0) close(descriptor);
   return isFound || side->map(-1) ? std::move(side) : nullptr;
 }
+
+char* SideMemory::loadNotes() const { return base_ + LOAD_NOTES_AT; }
 
 // Gives the pages back to the system, if it can.
 void SideMemory::zeroForgottenKeys() const {

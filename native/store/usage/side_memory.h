@@ -78,6 +78,13 @@ struct alignas(4096) SideHeader {
   alignas(64) Arrivals arrivals;
 };
 
+// For the checks of notes that nobody locks.
+inline uint64_t mixVersion(uint64_t hash, const Version& version) {
+  constexpr uint64_t ODD = 0x9e3779b97f4a7c15;
+  const uint64_t origin = uint64_t{version.epoch} << 16 | version.node;
+  return folded::multiply(folded::multiply(hash ^ version.time, ODD) ^ origin, ODD);
+}
+
 class SideMemory {
  public:
   // Makes the memory, and notes in the arena's header where it is. Null: the system has none.
@@ -105,6 +112,8 @@ class SideMemory {
   // The tables of ../occupancy.h: BLOCKS_MAX blocks, and a sample for each region.
   SampleBlock* sampleBlocks() const { return reinterpret_cast<SampleBlock*>(base_ + blocksAt_); }
   RegionSample* regionSamples() const { return reinterpret_cast<RegionSample*>(base_ + samplesAt_); }
+  // The bytes of load_notes.h.
+  char* loadNotes() const;
   // The bytes of ../recent_writes.h.
   char* recentWrites() const { return base_ + writesAt_; }
   // The nodes of ../expiry_tree.h.

@@ -33,6 +33,7 @@ const IS_RETRYABLE = {
   LOADS_FULL: true,
   LOAD_DEADLINE: true,
   LOAD_CYCLE: false,
+  LOAD_CONFLICT: true,
   LOCK_TIMEOUT: true,
   LOCK_LOST: false,
 };
@@ -74,6 +75,8 @@ const IS_RETRYABLE = {
  * - `LOADS_FULL`: `loadsMax` loaders of getOrSet are already running in this process.
  * - `LOAD_DEADLINE`: the loader of getOrSet did not end within `loadDeadlineMs`.
  * - `LOAD_CYCLE`: the loader of getOrSet waits for its own key, directly or through other loaders.
+ * - `LOAD_CONFLICT`: a loaded value was not stored, and the one in its place may be older. It takes a failover, or a
+ *   node or client of 0.6.0 or older.
  * - `LOCK_TIMEOUT`: the lock was not free within `wait`.
  * - `LOCK_LOST`: the lock ended before its release, so another holder may have worked at the same time.
  */

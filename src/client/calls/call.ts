@@ -237,6 +237,8 @@ export const Mark = {
   HAS_TURN: 512,
   /** Its extras end with the time of its first try, so its node must have Feature.REPEATS. */
   HAS_FIRST_TRY: 1_024,
+  /** A load's result. It fails if what refuses it may be older. */
+  SUPERSEDES: 2_048,
 } as const;
 
 /** The part of a request that is not in its frame. */

@@ -5,6 +5,7 @@ import {
   Feature,
   Hint,
   META_BYTES,
+  mayBeOutdated,
   Opcode,
   RESPONSE_HEADER_BYTES,
   type ResponseFrame,
@@ -62,6 +63,8 @@ export interface Lease {
   readonly isTaken: boolean;
   /** The token is the version of an item, and not that of a missing key. */
   readonly hasItem?: boolean;
+  /** When the leader responded, if the token does not say that. A load that begins later wins over older data. */
+  readonly moment?: Version | undefined;
   /**
    * Condition for storing the loaded value, so that it replaces no newer write. Undefined: the client cannot tell
    * whether the key has changed, and must not store the value.
@@ -234,11 +237,22 @@ function readOther(call: Call, frame: ResponseFrame): unknown {
   const { status } = frame;
   if (status === Status.OK) return contentOf(call.resultKind, frame);
   if (call.resultKind === ResultKind.LOCKED && (status === Status.EXISTS || status === Status.QUEUED)) return status;
+  if (status === Status.VERSION_MISMATCH && call.is(Mark.SUPERSEDES) && mayBeOlder(call, frame)) {
+    const message = 'the key was touched or loaded meanwhile, and its node cannot tell which value is newer';
+    throw new HengeError('LOAD_CONFLICT', message);
+  }
   const isOutcome = call.resultKind === ResultKind.OUTCOME;
   const isUnmet = CONDITIONAL.has(call.resultKind) && (status === Status.EXISTS || status === Status.VERSION_MISMATCH);
   if (status !== Status.NOT_FOUND && !isUnmet) throw errorOf(status, frame.value.toString(), call);
   if (call.isPart || isOutcome) return copyOf(frame);
   return call.resultKind === ResultKind.FOUND ? false : undefined;
+}
+
+/** An older node gives no hint. It also refuses an unchanged item if it gets the moment of a newer node. */
+function mayBeOlder(call: Call, { hints, extras }: ResponseFrame): boolean {
+  if ((hints & Hint.NEWER) !== 0 || extras.length < VERSION_BYTES) return false;
+  const present = readVersion(extras, 0);
+  return mayBeOutdated(present) || present < readVersion(call.extras, call.opcode === Opcode.SET ? 8 : 0);
 }
 
 const CONDITIONAL: ReadonlySet<ResultKind> = new Set([
@@ -343,7 +357,10 @@ function leaseOf(bytes: Buffer, at: number): Lease {
   // A node that gives no lease sends a token that lasts 1 ms, and that says nothing of the key.
   if (!isFound && ttlMs === 1) return { isTaken, condition: undefined };
   if (ttlMs !== undefined && (isFound || ttlMs !== Number.POSITIVE_INFINITY)) {
-    return { isTaken, condition: { ifVersion: readVersion(bytes, at + RESPONSE_HEADER_BYTES) }, hasItem: isFound };
+    const meta = at + RESPONSE_HEADER_BYTES;
+    const hasMoment = (bytes[at + 7] as number) >= META_BYTES + VERSION_BYTES;
+    const moment = hasMoment ? readVersion(bytes, meta + META_BYTES) : undefined;
+    return { isTaken, condition: { ifVersion: readVersion(bytes, meta) }, hasItem: isFound, moment };
   }
   // There is no token if replicas responded, or if the user may only read.
   return { isTaken, condition: (hints & Hint.DEGRADED) === 0 ? { ifAbsent: true } : undefined };

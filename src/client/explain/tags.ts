@@ -3,9 +3,10 @@
  * the tag's marker over its group's to the clock.
  */
 
-import type { MissCause } from '../../protocol/index.js';
+import type { MissCause, Version } from '../../protocol/index.js';
 import type { Tagging } from '../codec/envelope.js';
-import { ALWAYS, clockKey, groupKey, type Marker, markerOf, tagKey } from '../tags/markers.js';
+import { boundOf } from '../tags/clock-log.js';
+import { ALWAYS, clockKey, groupKey, groupOf, type Marker, markerOf, tagKey } from '../tags/markers.js';
 import { NEVER } from '../tags/options.js';
 import { decidingCopy, lastToRemove, SLACK_MS } from './evidence.js';
 import type { ExplainedTag } from './explanation.js';
@@ -27,7 +28,7 @@ export async function judgeTags(inquiry: Inquiry, { scope, moment, tags }: Taggi
   let unknown = 0;
   for (const [at, tag] of tags.entries()) {
     const own = copies[2 * at];
-    const marker = own && (markerIn(own) ?? refillOf(copies[2 * at + 1], copies.at(-1)));
+    const marker = own && (markerIn(own) ?? refillOf(copies[2 * at + 1], copies.at(-1), tag));
     if (marker === undefined) unknown++;
     else if (marker.dead > moment) ended.push({ tag, ...endOf(facts[2 * at] ?? [], moment) });
     else if (marker.stale > moment) ended.push({ tag, reason: 'stale', ...(own?.write && { atMs: own.write.atMs }) });
@@ -39,8 +40,10 @@ const markerIn = ({ item }: NodeFacts): Marker | undefined =>
   item && markerOf(Buffer.from(item.wrapping, 'base64').toString('latin1'));
 
 /** The marker that a read would write. A missing clock would be written anew, later than every value. */
-function refillOf(group: NodeFacts | undefined, clock: NodeFacts | undefined): Marker | undefined {
-  const now = clock && (clock.item === undefined ? ALWAYS : clock.write?.version);
+function refillOf(group: NodeFacts | undefined, clock: NodeFacts | undefined, tag: string): Marker | undefined {
+  const version = clock?.write?.version as Version | undefined;
+  const value = clock?.item && Buffer.from(clock.item.wrapping, 'base64').toString('latin1');
+  const now = clock && (value === undefined ? ALWAYS : version && boundOf({ version, value }, groupOf(tag)));
   const dead = group && (markerIn(group)?.dead ?? now);
   return dead === undefined ? undefined : { dead, stale: NEVER };
 }

@@ -1,4 +1,4 @@
-/** The fills of a list that share one run of its loader. Each has its own lease, tags and write (fill.ts). */
+/** The flights of a list that share one run of its loader. Each has its own lease, tags and write (flight.ts). */
 
 import { types } from 'node:util';
 import { shown } from '../base/arguments.js';
@@ -13,16 +13,16 @@ import type { Load } from './nesting.js';
 /** Each value may bring tags, whose requests keep to no window. */
 const STORED_AT_ONCE = 1_000;
 
-/** A fill, as its batch sees it. */
+/** A flight, as its batch sees it. */
 export interface Batched extends Runner {
-  readonly outcome: Promise<unknown> | undefined;
+  readonly outcome: Promise<unknown>;
   onAbort: ((reason: unknown) => void) | undefined;
   noteLoaderStart(): void;
   noteLoaderEnd(run: LoaderRun): void;
 }
 
 export interface Member {
-  readonly fill: Batched;
+  readonly flight: Batched;
   /** As the caller wrote it, and its place in the list. */
   readonly key: Key;
   readonly index: number;
@@ -45,7 +45,7 @@ export class Batch implements Runner {
     private readonly loader: BatchLoader<Key, unknown>,
     private readonly members: readonly Member[],
   ) {
-    this.#first = (members[0] as Member).fill;
+    this.#first = (members[0] as Member).flight;
     this.load = this.#first.load;
     this.loadDeadlineMs = this.#first.loadDeadlineMs;
     this.isRefresh = this.#first.isRefresh;
@@ -55,19 +55,19 @@ export class Batch implements Runner {
   async run(): Promise<void> {
     const onAbort = (reason: unknown): void => void (--this.#wantedCount === 0 && this.abort(reason));
     this.#wantedCount = this.members.length;
-    for (const { fill } of this.members) {
-      if (fill !== this.#first) fill.load.mergeInto(this.load);
-      if (fill.isAborted) onAbort(fill.signal.reason);
-      else fill.onAbort = onAbort;
+    for (const { flight } of this.members) {
+      if (flight !== this.#first) flight.load.mergeInto(this.load);
+      if (flight.isAborted) onAbort(flight.signal.reason);
+      else flight.onAbort = onAbort;
     }
     try {
       const values = (await runLoader(this)) as ReadonlyMap<string, unknown>;
       for (let at = 0; at < this.#asked.length; at += STORED_AT_ONCE) {
         const part = this.#asked.slice(at, at + STORED_AT_ONCE);
         for (const member of part) settle(member, values.get(idOf(member.key)));
-        if (at + part.length < this.#asked.length) await Promise.allSettled(part.map(({ fill }) => fill.outcome));
+        if (at + part.length < this.#asked.length) await Promise.allSettled(part.map(({ flight }) => flight.outcome));
       }
-      for (const { fill, reject } of this.members) if (fill.isAborted) reject(fill.signal.reason);
+      for (const { flight, reject } of this.members) if (flight.isAborted) reject(flight.signal.reason);
     } catch (error) {
       for (const { reject } of this.members) reject(error);
     }
@@ -89,9 +89,10 @@ export class Batch implements Runner {
 
   async callLoader(): Promise<ReadonlyMap<string, unknown>> {
     const { loader } = this;
-    const asked = this.members.filter(({ fill }) => !fill.isAborted);
+    const asked = this.members.filter(({ flight }) => !flight.isAborted);
     this.#asked = asked;
-    for (const { fill } of asked) fill.noteLoaderStart();
+    this.load.keyCount = asked.length;
+    for (const { flight } of asked) flight.noteLoaderStart();
     const context = new LoaderContext(this, (...tags) => {
       // A late call only warns, and once is enough.
       for (const { addTags } of this.load.isRunning ? asked : asked.slice(0, 1)) addTags(...tags);
@@ -101,7 +102,7 @@ export class Batch implements Runner {
   }
 
   loaderEnded(run: LoaderRun): void {
-    for (const { fill } of this.#asked) fill.noteLoaderEnd(run);
+    for (const { flight } of this.#asked) flight.noteLoaderEnd(run);
     this.#first.loaderEnded(run);
   }
 }

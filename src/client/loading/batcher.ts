@@ -6,7 +6,7 @@
  *      │ ▲ ───▶ another process has its lease: it pauses with all such keys, and they are pending again together
  *      └──────▶ it has the lease: ready
  *
- * A key that waits for another loader is not pending. So no batch waits for another, and lists cannot deadlock.
+ * A key that waits for another loader is not pending. So no batch waits for another to begin.
  */
 
 import type { Key } from '../base/key.js';
@@ -20,8 +20,8 @@ const POLLS_PER_MS_MAX = 10;
 
 /** One key's standing with its batcher. It begins as pending. */
 export class BatchEntry {
-  /** The key's own fill is under way, and decides whether it is pending. */
-  #hasFill = false;
+  /** The key's own flight is under way, and decides whether it is pending. */
+  #hasFlight = false;
   #isPending = false;
 
   constructor(
@@ -39,12 +39,12 @@ export class BatchEntry {
 
   /** The call needs nothing more of the loader for now. */
   leave(): void {
-    if (!this.#hasFill) this.setPending(false);
+    if (!this.#hasFlight) this.setPending(false);
   }
 
-  setFill(hasFill: boolean): void {
-    this.#hasFill = hasFill;
-    this.setPending(hasFill);
+  setFlight(hasFlight: boolean): void {
+    this.#hasFlight = hasFlight;
+    this.setPending(hasFlight);
   }
 
   /** The same key among the list's refreshes. */
@@ -53,10 +53,10 @@ export class BatchEntry {
   }
 
   /** Resolves to the loader's value for this key. */
-  load(fill: Batched, addTags: Member['addTags']): Promise<unknown> {
+  load(flight: Batched, addTags: Member['addTags']): Promise<unknown> {
     this.setPending(false);
     const { key, index } = this;
-    return new Promise((resolve, reject) => this.batcher.add({ fill, key, index, addTags, resolve, reject }));
+    return new Promise((resolve, reject) => this.batcher.add({ flight, key, index, addTags, resolve, reject }));
   }
 }
 

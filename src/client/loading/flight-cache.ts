@@ -1,13 +1,21 @@
 /** The requests of getOrSet: a read that asks for the fill lease, the lease's upkeep, and the write. Keys are whole. */
 
-import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
+import {
+  Encoding,
+  isProvisional,
+  Opcode,
+  RequestFlag,
+  VERSION_IS_MOMENT,
+  VERSION_USE_AT,
+  type Version,
+} from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { ReadFlag, ResultKind } from '../calls/call.js';
+import { Mark, ReadFlag, ResultKind } from '../calls/call.js';
 import { putSetOptions, putVersion } from '../calls/extras.js';
-import { readFlags } from '../calls/options.js';
+import { readFlags, type WriteOptions } from '../calls/options.js';
 import type { Draft } from '../calls/request.js';
-import type { Lease } from '../calls/response.js';
+import { type Lease, tokenOf } from '../calls/response.js';
 import { encodeValue, isRedisCollection, withFreshness } from '../codec/codec.js';
 import { readEnvelope, type Tagging, withEnvelope } from '../codec/envelope.js';
 import { isForNear } from '../near/near.js';
@@ -15,11 +23,12 @@ import { type ReadParts, Reads } from '../reading/reads.js';
 import { type Judged, WRAPPER_ONLY } from '../reading/value-resolver.js';
 import type { Requests } from '../requests/requests.js';
 import type { GetOptions } from '../tags/call-options.js';
-import { SET_OPTIONS, type SetOptions } from '../tags/call-options.js';
+import { SET_OPTIONS } from '../tags/call-options.js';
 import type { TagRead } from '../tags/marker-read.js';
 import { beginsWith } from '../tags/options.js';
-import type { LoadSettings, Task } from './options.js';
-import { validate } from './validation.js';
+import type { Filled } from './flight.js';
+import { itemTtlMsOf, type LoadSettings, type Task } from './options.js';
+import { copyOf, validate } from './validation.js';
 
 /** The parts of a client that getOrSet needs. */
 export interface LoadParts extends ReadParts {
@@ -31,15 +40,7 @@ export const UNUSABLE: Judged = { value: undefined, freshUntil: Number.NEGATIVE_
 
 export const isUndecodable = (error: unknown): boolean => error instanceof HengeError && error.code === 'CORRUPT_VALUE';
 
-/** Adds the output of the call's `validate` to what a read finds. */
-export function validated({ options: { validate: validator } }: Task, read: Promise<Judged>): Promise<Judged> {
-  if (validator === undefined) return read;
-  return read.then(async (found) => {
-    if (!('value' in found)) return found;
-    const result = await validate(validator, found.value);
-    return { ...found, ...('output' in result ? result : UNUSABLE) };
-  });
-}
+const LEASE = RequestFlag.LEASE | RequestFlag.WANT_MOMENT;
 
 export class FlightCache {
   readonly #reads: Reads;
@@ -55,6 +56,18 @@ export class FlightCache {
   near(key: Key, options: Task['options']): { readonly value: unknown } | undefined {
     const kept = isForNear(options) && options.refresh !== true ? this.parts.near?.fresh(key) : undefined;
     return options.tags === undefined || typeof options.tags === 'function' ? kept : undefined;
+  }
+
+  /** Adds the output of the call's `validate` to what a read finds. */
+  validated(task: Task, read: Promise<Judged>): Promise<Judged> {
+    const { settings } = this.parts;
+    if (task.options.validate === undefined) return read;
+    return read.then(async (found) => {
+      if (!('value' in found)) return found;
+      const isKept = task.options.onCacheError === 'stale';
+      const result = await validate(task, isKept ? copyOf(found.value, settings) : found.value, settings);
+      return { ...found, ...('output' in result ? result : UNUSABLE) };
+    });
   }
 
   /** The first read of a call. Pass its error to `isUndecodable`, which spares a hit one promise. */
@@ -80,13 +93,13 @@ export class FlightCache {
   }
 
   #readFor(task: Task, options: GetOptions | undefined, markers: TagRead[] | undefined): Promise<Judged> {
-    if (task.bulks === undefined) return validated(task, this.#read(task.key, options, task.scope, markers));
+    if (task.bulks === undefined) return this.validated(task, this.#read(task.key, options, task.scope, markers));
     const { queues } = this.parts;
     const outer = queues.bulk;
     queues.bulk ??= task.bulks.next('read');
     const found = this.#read(task.key, options, task.scope, markers);
     queues.bulk = outer;
-    return validated(task, found);
+    return this.validated(task, found);
   }
 
   /** The value, with the time until which it is fresh. The reads of the named tags' markers are added to `markers`. */
@@ -96,8 +109,8 @@ export class FlightCache {
       const level = readFlags(options?.read, parts.settings.readFlags);
       const found: Promise<Judged> =
         options?.tags !== undefined || (parts.near && isForNear(options))
-          ? this.#reads.open(key, RequestFlag.LEASE, ResultKind.FRESHNESS, options, scope, undefined, markers)
-          : requests.send(requests.read(key, RequestFlag.LEASE, ResultKind.FRESHNESS, options), options);
+          ? this.#reads.open(key, LEASE, ResultKind.FRESHNESS, options, scope, undefined, markers)
+          : requests.send(requests.read(key, LEASE, ResultKind.FRESHNESS, options), options);
       if (level === ReadFlag.PRIMARY) return found;
       return found.then((it) => ('freshUntil' in it ? it : this.#askLeader(key, options ?? {}, scope, it)));
     } catch (error) {
@@ -138,55 +151,74 @@ export class FlightCache {
 
   /** Asks for the key's fill lease. With a flag, its holder renews the lease or gives it back. */
   lease({ key, bulks }: Task, flag: number, deadlineMs?: number): Promise<Lease> {
-    const flags = RequestFlag.LEASE | RequestFlag.NO_VALUE | RequestFlag.WANT_META | flag;
+    const flags = LEASE | RequestFlag.NO_VALUE | RequestFlag.WANT_META | flag;
     const draft = this.requests.read(key, flags, ResultKind.LEASE, { deadlineMs, read: 'primary' });
     draft.isUnordered = true;
     draft.bulk = bulks?.next('lease');
     return this.requests.send(draft, undefined);
   }
 
-  /** Stores a value that getOrSet loaded. After `freshUntil` it is stale, but still kept. */
-  store(
-    { key, bulks }: Task,
-    value: unknown,
-    freshUntil: number | undefined,
-    options: SetOptions,
-    tagging?: Tagging,
-  ): Promise<unknown> {
+  /**
+   * Stores a loaded value, unless the key has newer data. One that may be used when stale is stored with the time until
+   * which it is fresh, and expires only later. That time is of this machine's clock. Rejects with LOAD_CONFLICT.
+   */
+  store(task: Task, lease: Lease, { value, tagging }: Filled, freshMs: number): Promise<unknown> {
+    const { settings, router } = this.parts;
+    const { protect, deadlineMs, jitter } = task.options;
+    const ttlMs = jitter ? Math.ceil(freshMs * (1 - jitter * router.random())) : freshMs;
+    const ttl = itemTtlMsOf(task.options, ttlMs);
+    const ifAbsent = tokenOf(lease) === undefined;
+    const options = { ttl, protect, ack: ackOf(task, lease), deadlineMs, ifAbsent };
     try {
-      const draft = this.#draftStore(key, value, freshUntil, options, tagging);
-      draft.bulk = bulks?.next('write');
-      return this.requests.send(draft, options);
+      const plain = encodeValue(value, settings);
+      const { encoding, bytes } = ttl === ttlMs ? plain : withFreshness(plain, Date.now() + ttlMs);
+      const draft = this.requests.write(Opcode.SET, task.key, options, SET_OPTIONS);
+      draft.resultKind = ResultKind.STORED;
+      draft.extrasBytes = 8;
+      putSetOptions(draft, options, settings.ttlMs);
+      draft.encoding = encoding;
+      draft.value = bytes;
+      if (tagging !== undefined) {
+        const { scope, moment, tags } = tagging;
+        draft.encoding = Encoding.TAGGED;
+        draft.value = withEnvelope({ scopeBytes: Buffer.byteLength(scope), moment, tags, encoding }, bytes);
+      }
+      return this.#supersede(draft, task, lease);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
-  /** Deletes one version of the key. Like a fill, that stays in this region. */
-  async remove({ key, deadlineMs, bulks }: Task, version: Version, ack: SetOptions['ack']): Promise<unknown> {
-    const draft = this.requests.write(Opcode.DELETE, key, { ack, deadlineMs });
-    draft.flags |= RequestFlag.LOCAL;
+  /** Deletes the key, unless it has newer data. Rejects with LOAD_CONFLICT. */
+  async remove(task: Task, lease: Lease): Promise<unknown> {
+    const draft = this.requests.write(Opcode.DELETE, task.key, {
+      ack: ackOf(task, lease),
+      deadlineMs: task.deadlineMs,
+    });
     draft.resultKind = ResultKind.FOUND;
-    draft.bulk = bulks?.next('write');
-    putVersion(draft, version);
-    return this.requests.send(draft, undefined);
+    return this.#supersede(draft, task, lease);
   }
 
-  #draftStore(key: Key, value: unknown, freshUntil: number | undefined, options: SetOptions, tagging?: Tagging): Draft {
-    const plain = encodeValue(value, this.parts.settings);
-    const { encoding, bytes } = freshUntil === undefined ? plain : withFreshness(plain, freshUntil);
-    const draft = this.requests.write(Opcode.SET, key, options, SET_OPTIONS);
-    draft.flags |= RequestFlag.LOCAL;
-    draft.resultKind = ResultKind.DONE;
-    draft.extrasBytes = 8;
-    putSetOptions(draft, options, this.parts.settings.ttlMs);
-    draft.encoding = encoding;
-    draft.value = bytes;
-    if (tagging !== undefined) {
-      const { scope, moment, tags } = tagging;
-      draft.encoding = Encoding.TAGGED;
-      draft.value = withEnvelope({ scopeBytes: Buffer.byteLength(scope), moment, tags, encoding }, bytes);
+  /**
+   * The write stays in this region. Any other load of a missing key is new enough for an ordinary call, so its token
+   * serves as its moment. Older nodes and forwarders give no moment, and the key must then have kept its version.
+   */
+  #supersede(draft: Draft, { bulks, options }: Task, lease: Lease): Promise<unknown> {
+    const [version, at] = [lease.moment ?? tokenOf(lease), draft.extrasBytes];
+    const mayMeetOlder = lease.hasItem === true || options.refresh === true;
+    draft.flags |= RequestFlag.LOCAL | RequestFlag.WANT_META;
+    draft.bulk = bulks?.next('write');
+    if (version !== undefined) {
+      putVersion(draft, version);
+      if (lease.moment !== undefined || !mayMeetOlder) draft.extras[at + VERSION_USE_AT] = VERSION_IS_MOMENT;
+      if (mayMeetOlder) draft.marks |= Mark.SUPERSEDES;
     }
-    return draft;
+    return this.requests.send(draft, undefined);
   }
+}
+
+/** A key in doubt refuses a loaded value above level `one`. At `one` it is cached, and loses against absent copies. */
+function ackOf({ options }: Task, lease: Lease): WriteOptions['ack'] {
+  const token = tokenOf(lease);
+  return token && isProvisional(token) ? 'one' : options.ack;
 }

@@ -1,505 +1,461 @@
 /**
- * getOrSet: each call reads its key, and calls that miss share one flight (Go's singleflight).
+ * One load of a key, which all callers in this client share:
  *
- *   call ──▶ read ──▶ fresh ──────────────────────────────▶ value
- *              │      stale, within staleWhileRevalidate ─▶ value, and a flight in the background
- *              │      missing, too stale or bad ▶ flight ─▶ value
- *              │                                 └ fails ─▶ stale, within staleIfError, or the error
- *              └ cache fails ─▶ onCacheError
+ *   wait for the fill lease ──▶ stamp the tags ──▶ run the loader ──▶ validate ──▶ store, or remove the old value
  *
- * A call must not get a value from before a change that ended before the call began. Every write, delete and clear
- * changes the token of the key's fill lease, so a call joins a running load only if its own read got that token.
- *
- * A call has no token if the cache fails, or if its user may only read. It then joins a flight only if the loader began
- * after the call. Otherwise it waits for the next flight, which begins when the present one ends.
- *
- * An invalidation of tags changes no token. So a call that joined a running load checks the value's tags afterwards.
- *
- * A caller's signal ends that caller's wait. The flight goes on for the others, and is aborted when no caller is left.
+ * The key's leader decides which process loads, by giving it the lease. The lease comes with a moment, and the result
+ * wins over all that is older than that, and over nothing else (native/commands/fill_leases.h). So two loads of a key
+ * cost a query, and do no other harm. If an older value may stay, the event `unstored` says so.
  */
 
-import { isDueToSettings, rootReasonOf } from '../../protocol/failure.js';
-import { Purpose } from '../../protocol/index.js';
-import { abortable, abortError } from '../base/abort.js';
-import { addAppTime } from '../base/app-share.js';
-import { backgroundOf, resultOf } from '../base/background.js';
-import { HengeError } from '../base/errors.js';
+import { RequestFlag, type Version } from '../../protocol/index.js';
+import { abortable } from '../base/abort.js';
+import { HengeError, type HengeErrorCode } from '../base/errors.js';
 import type { Key } from '../base/key.js';
-import { limitAppTime, performance } from '../base/timers.js';
-import { readFlags } from '../calls/options.js';
-import { tokenOf } from '../calls/response.js';
-import type { Freshness } from '../codec/codec.js';
-import { CORRECTIONS } from '../connection/read-reports.js';
-import type { ReadCounts, ReadNote } from '../reading/counts.js';
+import { appNow } from '../base/moment.js';
+import { performance, setTimeout } from '../base/timers.js';
+import { type Lease, tokenOf } from '../calls/response.js';
+import type { Tagging } from '../codec/envelope.js';
 import type { Judged } from '../reading/value-resolver.js';
-import { Requests } from '../requests/requests.js';
-import { judge } from '../tags/marker-read.js';
+import type { RequestRouter } from '../routing/request-router.js';
+import { LoadTags } from '../tags/load-tags.js';
+import type { TagRead } from '../tags/marker-read.js';
 import { parseTags } from '../tags/options.js';
-import { Backoff } from './backoff.js';
-import {
-  Fill,
-  type KeyRead,
-  leaseOf,
-  NO_LEASE,
-  nextRead,
-  type Outcome,
-  pause,
-  type Start,
-  WAIT_MS_MAX,
-} from './fill.js';
-import type { FillBase, Filled, LoadEvents } from './fill-base.js';
-import { FlightCache, isUndecodable, type LoadParts, UNUSABLE, validated } from './flight-cache.js';
-import { ID_MARK, idOf } from './ids.js';
-import { LastValues } from './last-values.js';
+import type { Tags } from '../tags/tags.js';
+import type { Batched } from './batch.js';
+import type { FlightCache } from './flight-cache.js';
+import type { Loader } from './loader.js';
+import { LoaderContext } from './loader-context.js';
+import { type LoaderRun, runLoader } from './loader-run.js';
 import { Load } from './nesting.js';
-import {
-  checkLoad,
-  fallbackMsOf,
-  GET_OR_SET_OPTIONS,
-  LIST_OPTIONS,
-  revalidateMsOf,
-  slowMsOf,
-  type Task,
-} from './options.js';
-import { Permits } from './permits.js';
-import { Renewals } from './renewals.js';
-import { TransientMap } from './transient-map.js';
-import { validate } from './validation.js';
+import { itemTtlMsOf, type LoadSettings, loadDeadlineMsOf, revalidateMsOf, type Task, ttlMsOf } from './options.js';
+import type { Permits } from './permits.js';
+import type { Renewals } from './renewals.js';
+import { validateLoaded } from './validation.js';
 
-/** How long after this client's clear tokens are in doubt. Nodes void them for a millisecond, plus clock skew. */
-const DOUBT_AFTER_CLEAR_MS = 250;
-/** Keys that refresh at once. Further ones stay stale until a later call. */
-const REFRESHES_MAX = 10_000;
+/** Bounds of the pause between reads of a key that another process loads: an eighth of the time waited so far. */
+const WAIT_MS_MIN = 5;
+export const WAIT_MS_MAX = 500;
+/** The loader of a list holds many leases, for which the other process may wait in turn. So it waits only so long. */
+const BATCH_WAIT_MS_MAX = 1_000;
+/** Most reads in search of a token that lasts, about 100 ms. Tokens keep changing if a key is deleted all the time. */
+const DOUBT_READS_MAX = 16;
+/** After so many loads of other processes with unusable values, a flight stops waiting. None may ever be usable. */
+const VAIN_LOADS_MAX = 2;
+/** The node works, and has refused this value. After other errors the caller does not wait for another deadline. */
+const REFUSALS: readonly HengeErrorCode[] = ['VALUE_TOO_LARGE', 'OUT_OF_MEMORY', 'PROTECTED_FULL', 'INVALID_ARGUMENT'];
 
-interface Flight {
-  readonly fill: Fill;
-  readonly outcome: Promise<Outcome>;
-  /** The map in which callers find the flight. */
-  readonly home: TransientMap<string, Flight>;
+/** The lease if no node could be asked. */
+export const NO_LEASE: Lease = { isTaken: false, condition: undefined };
+
+export interface LoadEvents {
+  /** Is called for every loaded value that the cache did not store, unless it has newer data. */
+  readonly unstored: (key: Key, error: HengeError) => void;
+  /** Is called once for every failed load that a stale value hid from a caller. */
+  readonly refreshFailed: (key: Key, error: unknown) => void;
+  readonly loaderEnded: (scope: string, run: LoaderRun) => void;
+}
+
+/** The parts of a client that all its flights use. */
+export interface FlightBase extends LoadEvents {
+  readonly cache: FlightCache;
+  readonly settings: LoadSettings;
+  readonly permits: Permits;
+  readonly renewals: Renewals;
+  readonly router: RequestRouter;
+  readonly tags: Tags;
+  /** Counts the reads and loaders that flights have begun, to order them against calls. */
+  readonly stamps: { last: number };
+  /** Is called just before the flight's promise settles. */
+  ended(flight: Flight, outcome: Outcome | undefined): void;
+}
+
+/** A read of the key, as far as tags depend on it. */
+export interface KeyRead {
+  /** The result of `LoadStamps.sentIn` when it began. */
+  readonly sentBefore: number;
+  /** The reads of the markers of the call's tags. */
+  readonly markers: TagRead[] | undefined;
+}
+
+export interface Filled {
+  readonly value: unknown;
+  /** The value after the `validate` of the flight's own task. */
+  readonly output?: unknown;
+  /** As in Freshness. */
+  readonly plainBytes?: number;
+  readonly tagging?: Tagging | undefined;
+  /** The value is from this flight's loader, not from the cache. */
+  readonly isLoaded?: boolean;
+}
+
+/** The value, or the error of a read. Each caller handles that by its own `onCacheError`. */
+export type Outcome = Filled | { readonly cacheError: unknown };
+
+export class Flight implements Batched {
+  // What the first caller knows of the key. It sets these before `begin`.
+  /** The key has no value for anybody. Otherwise the lease may be that of a newer value than the caller has read. */
+  isMissing = true;
+  /** The key's old value had tags. */
+  hadTags = false;
+  /** A refresh in the background, which a stale value does not satisfy. */
+  isRefresh = false;
+  /** The caller will take a stale value if the loader is slow. */
+  mayBeLeft = false;
+  /** The cache could not be read, so nothing is stored. */
+  cacheError: HengeError | undefined = undefined;
+  /** For a moment after a clear, a node gives every read a new token. The loader waits until two reads agree. */
+  isTokenInDoubt = false;
+  /** The load that has the lease waits for this one, so this one does not wait for the lease. */
+  isImpatient = false;
+  /** The stamp from before its lease was asked for. Loads of other processes may have begun since. */
+  leaseStamp = 0;
+
+  /** Both are set by `begin`. */
+  load!: Load;
+  outcome!: Promise<Outcome>;
+  onAbort: Batched['onAbort'];
+  /** The callers that want the result, and those of them that wait for it. */
+  callers = 0;
+  waiting = 0;
+  /** The stamp of the read or loader that yields the value; Infinity while that has yet to begin. */
+  stamp = Number.POSITIVE_INFINITY;
+  /** Undefined until this flight's loader has ended. */
+  loadSeconds: number | undefined;
   /** No write and no newer flight came before the flight ended. */
-  isLatest: boolean;
-  isFailureReported?: boolean;
-}
+  isLatest = false;
+  isFailureReported = false;
+  /** The loader added tags, and the cache could give no stamp. */
+  stampError: unknown;
+  /** Why an older value may have stayed in the cache. */
+  storeError: HengeError | undefined;
 
-export interface KeyListener {
-  resolved(task: Task, value: unknown): void;
-  follow(task: Task, result: Promise<unknown>): void;
-}
+  #hasAppFailed = false;
+  #isTelling = false;
+  #isLeaseOver = false;
+  #tags: LoadTags | undefined;
+  /** The waits for loaders that have ended, and the start of the present one. */
+  #waitedMs = 0;
+  #waitsSince: number | undefined;
+  /** Made on first use: a signal costs more than the rest of a miss, and most loaders ignore theirs. */
+  #controller: AbortController | undefined;
 
-export class Flights {
-  readonly #base: FillBase;
-  /** The newest flight of each key, for calls with a token and for calls without. */
-  readonly #leased = new TransientMap<string, Flight>();
-  readonly #unleased = new TransientMap<string, Flight>();
-  /** The refresh of each key; undefined during the pause after one that did not get the lease. */
-  readonly #revalidating = new Map<string, Promise<unknown> | undefined>();
-  readonly #lastValues: LastValues;
-  readonly #counts: ReadCounts;
-  readonly #backoff: Backoff;
-  #openCount = 0;
-  #hasWarned = false;
-  #clearedAt: number | undefined;
-  /** Calls from before the last clear keep their token, so that the clear voids their value. */
-  #clearStamp = 0;
+  constructor(
+    private readonly base: FlightBase,
+    readonly task: Task,
+    public lease: Lease,
+    private read: KeyRead,
+  ) {}
 
-  constructor(parts: LoadParts, events: LoadEvents) {
-    const { router, settings, tags } = parts;
-    // The write of a flight does not outdate that flight.
-    const requests = new Requests(parts, { forget: () => undefined }, '');
-    const cache = new FlightCache(parts, requests);
-    this.#counts = parts.counts;
-    this.#backoff = new Backoff(router.random);
-    this.#lastValues = new LastValues(settings);
-    const permits = new Permits(settings.loadsMax);
-    const renewals = new Renewals(router);
-    this.#base = { cache, settings, permits, renewals, router, tags, stamps: { last: 0 }, ...events };
+  /** `previous`: a flight of the same key that must end first. */
+  begin(previous: Flight | undefined): void {
+    this.load = new Load(this.base.permits, this.task, this.isRefresh || this.mayBeLeft);
+    if (!this.isRefresh) this.load.parent = Load.current;
+    this.#setLease(this.lease);
+    this.outcome = this.#run(previous);
   }
 
-  /** Number of values that are being loaded. */
-  get count(): number {
-    return this.#openCount + this.#revalidating.size;
-  }
-
-  /** Hot path: a hit costs its read, one `then` and two small objects. */
-  run(key: Key, load: Task['load'], options: Task['options'], scope: string, note?: ReadNote): Promise<unknown> {
-    const kept = this.#base.cache.near(key, options);
-    if (kept !== undefined && options.validate === undefined) {
-      this.#counts.nearHit(key, note);
-      return Promise.resolve(kept.value);
-    }
-    const task = this.taskOf(key, load, options, scope, note, GET_OR_SET_OPTIONS);
-    const read = nextRead(this.#base, task);
-    return resultOf(this.#settle(task, this.#first(task, kept, read), read), options.signal, task.background);
-  }
-
-  /** Begins one key of a list, and returns its first read. Hot path: a hit is handed over without another promise. */
-  begin(task: Task, list: KeyListener): Promise<unknown> {
-    const read = nextRead(this.#base, task);
-    const first = this.#first(task, this.#base.cache.near(task.key, task.options), read);
-    const decide = (found: Judged): void => {
-      try {
-        const result = this.#decide(task, found, read);
-        if (result instanceof Promise) list.follow(task, result);
-        else list.resolved(task, result);
-      } catch (error) {
-        list.follow(task, Promise.reject(error));
-      }
-    };
-    return first.then(decide, () => list.follow(task, this.#settle(task, first, read)));
-  }
-
-  /** @throws HengeError for a wrong argument */
-  taskOf(
-    given: Key,
-    load: Task['load'],
-    options: Task['options'],
-    scope: string,
-    note: Task['note'],
-    names: object,
-  ): Task {
-    const { settings, stamps } = this.#base;
-    const deadlineMs = checkLoad(load, options, settings, names);
-    const namesTags = options.tags !== undefined && !(typeof options.tags === 'function' && names === LIST_OPTIONS);
-    const tags = namesTags ? parseTags(options.tags) : undefined;
-    if (options.signal?.aborted) throw abortError(options.signal);
-    // The caller may reuse its buffer.
-    const key = typeof given === 'string' ? given : Buffer.from(given);
-    const background = backgroundOf(options, settings);
-    const id = idOf(key);
-    return {
-      key,
-      id,
-      load,
-      options,
-      tags,
-      deadlineMs,
-      scope,
-      stamp: stamps.last,
-      background,
-      note,
-      entry: undefined,
-      bulks: undefined,
-    };
-  }
-
-  #first(task: Task, kept: { readonly value: unknown } | undefined, read: KeyRead): Promise<Judged> {
-    if (kept === undefined) return this.#base.cache.first(task, read.markers);
-    return validated(task, Promise.resolve({ value: kept.value, freshUntil: Infinity, isKept: true }));
-  }
-
-  #settle(task: Task, first: Promise<Judged>, read: KeyRead): Promise<unknown> {
-    return first.then(
-      (found) => this.#decide(task, found, read),
-      (error) => (isUndecodable(error) ? this.#decide(task, UNUSABLE, read) : this.#withoutCache(task, error)),
-    );
-  }
-
-  #decide(task: Task, found: Judged, read: KeyRead): unknown {
-    if (!isHit(task, found)) {
-      this.#count(task, found);
-      return this.#miss(task, found, read);
-    }
-    if (found.isKept) this.#counts.nearHit(task.key, task.note);
-    if (found.tagging === undefined) this.#base.tags.loadStamps.count(false);
-    if (task.options.onCacheError === 'stale') this.#lastValues.remember(task.id, found);
-    return outputOf(task, found);
-  }
-
-  /** For a flight that begins without a read of the key's markers. */
-  #noRead({ scope }: Task): KeyRead {
-    return { sentBefore: this.#base.tags.loadStamps.sentIn(scope), markers: undefined };
-  }
-
-  /** The key is being written: later callers must not get a value that was read or loaded before. */
-  forget(key: Key): void {
-    if (this.#leased.size + this.#unleased.size + this.#lastValues.size === 0) return;
-    const id = idOf(key);
-    this.#leased.delete(id);
-    this.#unleased.delete(id);
-    this.#lastValues.delete(id);
-  }
-
-  /** A clear is being called. */
-  noteClear(): void {
-    this.#clearStamp = ++this.#base.stamps.last;
-  }
-
-  /** Like `forget`, for the keys that begin with the prefix. */
-  forgetAll(prefix: Key): void {
-    this.#base.tags.loadStamps.forget();
-    this.#clearedAt = performance.now();
-    const start = idOf(prefix);
-    for (const map of [this.#leased, this.#unleased, this.#lastValues]) {
-      for (const id of map.keys()) if (id.startsWith(start) || id.startsWith(ID_MARK)) map.delete(id);
-    }
-  }
-
-  /** Reports what the node cannot know of a call's first read, which found no fresh value. */
-  #count(task: Task, found: Judged): void {
-    if (('isTaken' in found && !found.isBroken) || task.options.refresh) return;
-    const { key, options } = task;
-    const read = { key, flags: readFlags(options.read, this.#base.settings.readFlags), isKept: found.isKept };
-    if ('freshUntil' in found && this.#servesStale(task, found)) {
-      if (found.isKept) this.#counts.nearHit(key, undefined);
-    } else if (found.isUnusable) this.#counts.unusable(read, CORRECTIONS.unusable);
-    else if (found.isBroken) this.#counts.unusable(read, Purpose.WAS_BROKEN);
-    else if ('freshUntil' in found) {
-      const isDead = found.freshUntil === Number.NEGATIVE_INFINITY;
-      this.#counts.unusable(read, isDead ? Purpose.WAS_INVALIDATED : Purpose.WAS_STALE);
-    }
-  }
-
-  /** Whether the caller gets the stale value without waiting for a loader. */
-  #servesStale(task: Task, found: Freshness): boolean {
-    if (task.options.refresh) return false;
-    const staleMs = Date.now() - found.freshUntil;
-    if (staleMs < revalidateMsOf(task.options)) return true;
-    return staleMs < fallbackMsOf(task.options) && this.#backoff.isPaused(task.id, found);
-  }
-
-  #miss(task: Task, found: Judged, read: KeyRead): unknown {
-    if ('isTaken' in found) return this.#join(task, this.#flightFor(task, { lease: found, read, isMissing: true }));
-    if (!this.#servesStale(task, found)) return this.#replace(task, found, read);
-    if (!this.#backoff.isPaused(task.id, found)) this.#revalidate(task, found);
-    return servedStale(task, found);
-  }
-
-  /** Loads a value in place of one that is invalidated, too stale or unusable, or that the caller refreshes. */
-  async #replace(task: Task, old: Judged & Freshness, read: KeyRead): Promise<unknown> {
-    const { cache, router, tags } = this.#base;
-    const { invalidated } = old;
-    const fallback = Math.max(0, Date.now() - old.freshUntil) < fallbackMsOf(task.options) ? old : undefined;
-    const hadTags = (invalidated ?? old.tagging) !== undefined;
-    // A call that names tags accepts no value without a stamp.
-    const isDead =
-      invalidated !== undefined || (task.tags !== undefined && old.freshUntil === Number.NEGATIVE_INFINITY);
-    const leased = leaseOf(cache, task);
-    // These go out with the request for the lease, so that the loader can begin as soon as that is granted.
-    const checked = isDead ? cache.versionIfDead(task.key, invalidated, router.now + task.deadlineMs) : undefined;
-    if (hadTags || isDead) tags.loadStamps.readNow(task.scope, task.deadlineMs);
-    const [lease, version] = await Promise.all([leased, checked]);
-    const isMissing = task.options.refresh === true || (version !== undefined && version === tokenOf(lease));
-    const mayBeLeft = fallback !== undefined && slowMsOf(task.options) < Infinity;
-    return this.#join(task, this.#flightFor(task, { lease, read, isMissing, hadTags, mayBeLeft }), fallback);
-  }
-
-  /** The cache could not be read. Errors of the caller are thrown; for all others `onCacheError` decides. */
-  async #withoutCache(task: Task, error: unknown, fallback?: Freshness): Promise<unknown> {
-    const isWrongCall = !(error instanceof HengeError) || error.code.startsWith('INVALID') || error.code === 'CLOSED';
-    const { onCacheError, refresh } = task.options;
-    if (isWrongCall || onCacheError === 'throw') throw error;
-    this.#warnOfSettings(error);
-    const mayUseLast = onCacheError === 'stale' && task.tags === undefined && !refresh;
-    const last = mayUseLast ? this.#lastValues.get(task.id) : undefined;
-    const accepted = last && (await accept(task, last));
-    if (accepted !== undefined) return servedStale(task, accepted);
-    const start = { lease: NO_LEASE, read: this.#noRead(task), isMissing: true, cacheError: error };
-    return this.#join(task, this.#flightFor(task, start), fallback);
-  }
-
-  /** Such an error does not pass by itself, and no caller sees it. */
-  #warnOfSettings(error: HengeError): void {
-    if (this.#hasWarned || !isDueToSettings(error)) return;
-    this.#hasWarned = true;
-    const message = `Henge: getOrSet runs without the cache; check the settings: ${rootReasonOf(error)}`;
-    process.emitWarning(message, { code: 'HENGE_BAD_SETTINGS' });
-  }
-
-  /** The flight whose value is new enough for the call. @throws HengeError LOAD_CYCLE */
-  #flightFor(task: Task, start: Start): Flight {
-    const token = tokenOf(start.lease);
-    const waiter = start.isRefresh ? undefined : Load.current;
-    waiter?.checkMayLoad(task.id, this.#base.permits);
-    const known = (token === undefined ? this.#unleased : this.#leased).get(task.id);
-    const { refresh } = task.options;
-    const isLater = known !== undefined && known.fill.stamp > task.stamp && (!refresh || known.fill.isForced);
-    if (token === undefined) return isLater ? known : this.#begin(task, start, false, known);
-    if (known === undefined) return this.#begin(task, start, this.#hasJustCleared && task.stamp >= this.#clearStamp);
-    const isUnbegun = start.isMissing && known.fill.stamp === Number.POSITIVE_INFINITY;
-    if (known.fill.token !== token && !isUnbegun) return this.#begin(task, start, true);
-    known.fill.adopt(start.lease);
-    // Of two loads with one token the first to end is stored, so the newer one must wait.
-    return refresh && !isLater ? this.#begin(task, start, false, known) : known;
-  }
-
-  get #hasJustCleared(): boolean {
-    return this.#clearedAt !== undefined && performance.now() - this.#clearedAt < DOUBT_AFTER_CLEAR_MS;
-  }
-
-  #begin(task: Task, start: Start, isTokenInDoubt: boolean, previous?: Flight): Flight {
-    const fill = new Fill(this.#base, task, start, isTokenInDoubt);
-    const home = fill.token === undefined ? this.#unleased : this.#leased;
-    const before = previous && { load: previous.fill.load, ended: previous.outcome.catch(() => undefined) };
-    this.#openCount++;
-    const outcome = fill.run(before, (ended) => {
-      this.#openCount--;
-      flight.isLatest = this.#close(task.id, flight);
-      // All callers may have left.
-      if (ended === undefined) outcome.catch(() => undefined);
-      else if ('value' in ended) this.#succeeded(task, ended, flight.isLatest);
-    });
-    const flight: Flight = { fill, outcome, home, isLatest: false };
-    fill.outcome = outcome;
-    home.set(task.id, flight);
-    return flight;
-  }
-
-  #succeeded({ id, options }: Task, filled: Filled, isLatest: boolean): void {
-    this.#backoff.succeeded(id);
-    const isRemembered = options.onCacheError === 'stale' || (this.#lastValues.size > 0 && this.#lastValues.has(id));
-    if (isLatest && isRemembered) this.#lastValues.remember(id, filled);
-  }
-
-  /** Lets no more callers join. False: none could any more. */
-  #close(id: string, flight: Flight): boolean {
-    return flight.home.get(id) === flight && flight.home.delete(id);
-  }
-
-  /** `fallback`: the stale value that the caller gets if the flight fails or is slow. */
-  async #join(task: Task, flight: Flight, fallback?: Freshness): Promise<unknown> {
-    const { fill } = flight;
-    const { signal, onCacheError } = task.options;
-    const waiter = Load.current;
-    const slowMs = fallback === undefined ? Infinity : slowMsOf(task.options);
+  /** Hot path of a miss: with the lease and a free permit, it waits only for the loader and for the write. */
+  async #run(previous: Flight | undefined): Promise<Outcome> {
+    const { base, task, load } = this;
+    const { scope, deadlineMs, options, entry } = task;
     let outcome: Outcome | undefined;
-    if (task.note !== undefined) task.note.outcome = 'loaded';
-    const appMsBefore = task.note === undefined ? 0 : fill.appMs;
-    fill.callers++;
-    task.entry?.leave();
-    if (slowMs === Infinity) this.#base.permits.urge(fill.load);
-    waiter?.waitFor(fill.load);
-    void task.background?.add(flight.outcome);
+    let endRenewal: (() => void) | undefined;
+    entry?.setFlight(true);
+    // The first caller joins meanwhile: a nested load must be known as such when it asks for a permit.
+    await undefined;
     try {
-      signal?.throwIfAborted();
-      const awaited = slowMs === Infinity ? flight.outcome : within(task, flight, slowMs);
-      outcome = await (signal === undefined ? awaited : abortable(awaited, signal));
-      if (outcome === undefined) {
-        // The caller stays counted, so the load goes on when all others leave.
-        flight.outcome.catch((error: unknown) => this.#reportFailure(task, flight, fallback as Freshness, error));
-        return servedStale(task, fallback as Freshness);
+      if (previous !== undefined) await this.#waitFor(previous.load, previous.outcome.catch(ignore));
+      const isKnown = this.cacheError !== undefined || (this.isMissing && !this.isTokenInDoubt && !previous);
+      if (!isKnown || (this.lease.isTaken && !this.isImpatient)) outcome = await this.#awaitLease();
+      if (outcome !== undefined) return outcome;
+      if (this.lease.isTaken) this.#setLease({ ...this.lease, isTaken: false });
+      this.stamp = Number.POSITIVE_INFINITY;
+
+      const expectsTags = options.tags !== undefined || this.hadTags;
+      const tags = new LoadTags(base, { scope, deadlineMs, sentBefore: this.read.sentBefore, expectsTags }, task.tags);
+      this.#tags = tags;
+      endRenewal = base.renewals.add(() => this.#renew(tags));
+      try {
+        const stamping = this.lease.condition && tags.stamp(this.read.markers);
+        if (stamping !== undefined) await stamping;
+      } catch (cacheError) {
+        outcome = { cacheError };
+        return outcome;
       }
-    } catch (error) {
-      if (task.note !== undefined && fallback === undefined) task.note.isAppError = fill.isAppAtFault;
-      if (signal?.aborted && --fill.callers === 0) {
-        this.#close(task.id, flight);
-        fill.abort(signal.reason);
+
+      this.#waitsSince = appNow();
+      const value = await (entry === undefined ? runLoader(this) : entry.load(this, tags.add));
+      this.#hasAppFailed = true;
+      const checked = options.validate && value !== undefined ? await this.#validate(value) : undefined;
+      const output = checked === undefined ? value : checked.output;
+      // A schema may turn a value into undefined, which the functions of the options are not called for.
+      const shown = output === undefined ? value : output;
+      if (entry !== undefined && typeof options.tags === 'function' && shown !== undefined) {
+        const own = parseTags(options.tags(shown, entry.key));
+        if (own.length > 0) tags.add(own);
       }
-      if (fallback === undefined) throw error;
-      if (!signal?.aborted) this.#reportFailure(task, flight, fallback, error);
-      return servedStale(task, fallback);
+      this.#hasAppFailed = false;
+
+      const ending = tags.end();
+      const stamped = ending !== undefined && 'then' in ending ? await ending : ending;
+      const filled = { value, output, tagging: stamped?.tagging, isLoaded: true };
+      const freshMs = ttlMsOf(task, shown, base.settings);
+      this.stampError = stamped?.error;
+      const obstacle = this.stampError ?? checked?.flaw ?? this.#lackOfLease();
+      if (freshMs === undefined) await this.#removeOld(true);
+      else if (obstacle !== undefined) await this.#giveUp(obstacle);
+      else {
+        const stored = base.cache.store(task, this.lease, filled, freshMs);
+        const marked = tags.finishMarkers(options.protect ? itemTtlMsOf(options, freshMs) : 0);
+        try {
+          await stored;
+          this.#isLeaseOver = true;
+        } catch (error) {
+          await this.#giveUp(error);
+        }
+        if (marked !== undefined) await marked;
+      }
+      outcome = filled;
+      return outcome;
     } finally {
-      if (task.note !== undefined) {
-        task.note.loadSeconds = fill.loadSeconds;
-        addAppTime(task.note, fill.appMs - appMsBefore);
-      }
-      waiter?.stopWaitingFor(fill.load);
+      endRenewal?.();
+      load.end();
+      entry?.setFlight(false);
+      if (!this.#isLeaseOver && !this.lease.isTaken) this.#tell(RequestFlag.GIVE_BACK);
+      base.ended(this, outcome);
     }
-    task.entry?.setPending(true);
-    if ('cacheError' in outcome) return this.#withoutCache(task, outcome.cacheError, fallback);
-    if (onCacheError === 'throw' && outcome.stampError !== undefined) throw outcome.stampError;
-    if (onCacheError === 'stale' && flight.isLatest) this.#lastValues.remember(task.id, outcome);
-    const isAccepted = task.options.validate === undefined || task.options.validate === fill.task.options.validate;
-    const accepted = isAccepted ? outcome : await accept(task, outcome);
-    const isTagged = outcome.tagging !== undefined || task.tags !== undefined;
-    const isNewEnough = outcome.isLoaded === true && fill.stamp > task.stamp;
-    return accepted && (!isTagged || isNewEnough) ? outputOf(task, accepted) : this.#recheck(task, accepted);
   }
 
-  /** The value of a flight, if the call accepts it and no invalidation has ended it. Otherwise it begins again. */
-  async #recheck(task: Task, filled: Filled | undefined): Promise<unknown> {
-    const { router, tags, cache, settings } = this.#base;
-    const { options, scope } = task;
-    let found: Judged;
-    let read: KeyRead;
+  /** Reads the key until it has a value, or until this flight may load it: then the result is undefined. */
+  async #awaitLease(): Promise<Outcome | undefined> {
+    const { task, isRefresh, load } = this;
+    const { cache, stamps } = this.base;
+    const staleMsMax = isRefresh ? 0 : revalidateMsOf(task.options);
+    const beganAt = performance.now();
+    for (let readCount = 0, vainCount = 0; ; readCount++) {
+      const waitedMs = performance.now() - beganAt;
+      const isOverdue = waitedMs >= this.loadDeadlineMs || (waitedMs >= BATCH_WAIT_MS_MAX && load.holdsUpBatch);
+      const mayLoad = !this.lease.isTaken || this.isImpatient || isOverdue || vainCount >= VAIN_LOADS_MAX;
+      const isInDoubt = this.isTokenInDoubt && readCount < DOUBT_READS_MAX;
+      if (!mayLoad || (isInDoubt && readCount > 1)) {
+        this.stamp = Number.POSITIVE_INFINITY;
+        const pauseMs = Math.min(WAIT_MS_MAX, Math.max(WAIT_MS_MIN, waitedMs / 8));
+        const paused = mayLoad ? undefined : task.entry?.batcher.pause(pauseMs);
+        await this.#waitFor(load.holderOf(this.token), paused ?? pause(pauseMs), mayLoad);
+      }
+      const stamp = ++stamps.last;
+      if (!this.isForced) this.stamp = stamp;
+      const found = await this.#readAgain().catch((cacheError: unknown) => ({ cacheError }));
+      if ('cacheError' in found) return found;
+      const { token } = this;
+      if ('isTaken' in found) {
+        this.adopt(found, stamp);
+        if (isInDoubt && this.token !== token) continue;
+        if (!this.lease.isTaken || this.isImpatient || isOverdue) return undefined;
+      } else if (Date.now() - found.freshUntil < staleMsMax && !(found.isStale && isRefresh)) return found;
+      else if (mayLoad) return undefined;
+      else {
+        this.adopt(await leaseOf(cache, task), stamp);
+        if (found.isUnusable && this.token !== token) vainCount++;
+      }
+    }
+  }
+
+  #readAgain(): Promise<Judged> {
+    const { base, task } = this;
+    const read = nextRead(base, task);
+    this.read = this.isForced ? { ...read, markers: undefined } : read;
+    return this.isForced ? base.cache.lease(task, 0, task.deadlineMs) : base.cache.again(task, read.markers);
+  }
+
+  /** Waits for `ended`. Meanwhile this flight depends on `other`, if that is a load of this process. */
+  async #waitFor(other: Load | undefined, ended: Promise<unknown>, isPending = false): Promise<void> {
+    if (other !== undefined && this.load.wouldDeadlock(other)) {
+      this.isImpatient = true;
+      return;
+    }
+    if (other !== undefined) this.load.waitFor(other);
+    if (other !== undefined || this.lease.isTaken) this.#waitsSince = appNow();
+    this.task.entry?.setPending(isPending);
     try {
-      const tagging = filled?.tagging;
-      if (filled && tagging !== undefined && (task.tags === undefined || tagging.scope === scope)) {
-        const deadlineAt = router.now + task.deadlineMs;
-        const asking = { level: readFlags(options.read, settings.readFlags), deadlineAt, isNear: false };
-        const all = [...new Set([...tagging.tags, ...(task.tags ?? [])])];
-        if ((await judge(tagging.moment, tags.ask(tagging.scope, all, asking))) !== 'dead')
-          return outputOf(task, filled);
-      }
-      read = nextRead(this.#base, task);
-      found = await cache.again(task, read.markers);
+      await abortable(ended, this.signal);
+      this.task.entry?.setPending(true);
+    } finally {
+      this.#endWait(appNow());
+      if (other !== undefined) this.load.stopWaitingFor(other);
+    }
+  }
+
+  #endWait(now: number): void {
+    this.#waitedMs += now - (this.#waitsSince ?? now);
+    this.#waitsSince = undefined;
+  }
+
+  #renew(tags: LoadTags): void {
+    const { permits } = this.base;
+    // The loaders that hold all permits may wait for another process, whose loaders in turn wait for this lease.
+    this.#tell(permits.isStuck(this.load) ? RequestFlag.GIVE_BACK : RequestFlag.RENEW);
+    tags.renew();
+    permits.tick(this.load);
+  }
+
+  #validate(value: unknown): ReturnType<typeof validateLoaded> {
+    const msLeft = Math.max(1, this.loadDeadlineMs - 1_000 * (this.loadSeconds ?? 0));
+    return validateLoaded(this.task, value, this.base.settings, { ms: msLeft, source: this });
+  }
+
+  #lackOfLease(): HengeError | undefined {
+    if (this.lease.condition !== undefined) return undefined;
+    const why = 'the leader of this key could not be reached, or gave no fill lease';
+    return this.cacheError ?? new HengeError('NOT_READY', why);
+  }
+
+  /** The value cannot be stored. Rejects only for the caller's own mistakes. */
+  async #giveUp(error: unknown): Promise<void> {
+    const isConflict = error instanceof HengeError && error.code === 'LOAD_CONFLICT';
+    const removal = isConflict ? undefined : this.#removeOld(false);
+    if (removal !== undefined) void this.task.background?.add(removal);
+    if (!(error instanceof HengeError) || error.code === 'INVALID_VALUE' || REFUSALS.includes(error.code))
+      await removal;
+    else if (this.#mayLeaveOlder) this.storeError = error;
+    if (!(error instanceof HengeError) || error.code === 'INVALID_ARGUMENT') throw error;
+    this.base.unstored(this.task.key, error);
+  }
+
+  /** A refresh removes even a missing key, so that no older load stores it. Never rejects. */
+  async #removeOld(reportsFailure: boolean): Promise<void> {
+    const { base, task, lease } = this;
+    if (this.token === undefined) {
+      if (!reportsFailure || (this.isMissing && !this.isForced) || lease.condition !== undefined) return;
+      this.storeError = this.#lackOfLease() as HengeError;
+      base.unstored(task.key, this.storeError);
+      return;
+    }
+    if (!lease.hasItem && !this.isForced) return;
+    try {
+      await base.cache.remove(task, lease);
+      this.#isLeaseOver = true;
     } catch (error) {
-      return this.#withoutCache(task, error);
+      if (this.#mayLeaveOlder) this.storeError ??= error as HengeError;
+      if (reportsFailure) base.unstored(task.key, error as HengeError);
     }
-    return isHit(task, found) ? outputOf(task, found) : this.#miss(task, found, read);
   }
 
-  /** The flight has failed, and a caller gets the stale value instead of the error. */
-  #reportFailure({ id, key }: Task, flight: Flight, stale: Freshness, error: unknown): void {
-    if (flight.isFailureReported) return;
-    flight.isFailureReported = true;
-    this.#backoff.failed(id, stale);
-    this.#base.refreshFailed(key, error);
+  get #mayLeaveOlder(): boolean {
+    return this.lease.hasItem !== false || this.isForced;
   }
 
-  #revalidate(task: Task, stale: Freshness): void {
-    const isNew = !this.#revalidating.has(task.id) && this.#revalidating.size < REFRESHES_MAX;
-    if (isNew && this.#base.permits.hasRoomForRefresh(task)) {
-      // After an error the value stays stale, and a later caller tries again.
-      const begun = this.#refresh({ ...task, entry: task.entry?.forRefresh() }, stale).catch(() => true);
-      this.#revalidating.set(task.id, begun);
-      void begun.then(async (hadLease) => {
-        this.#revalidating.set(task.id, undefined);
-        if (!hadLease) await pause(WAIT_MS_MAX, false);
-        this.#revalidating.delete(task.id);
-      });
-    }
-    const refresh = this.#revalidating.get(task.id);
-    if (refresh !== undefined) void task.background?.add(refresh);
-  }
-
-  /** False: another process has the lease, or no node gave one. */
-  async #refresh(task: Task, stale: Freshness): Promise<boolean> {
-    const lease = await leaseOf(this.#base.cache, task);
-    task.entry?.leave();
-    if (lease.isTaken || tokenOf(lease) === undefined) return false;
-    const flight = this.#flightFor(task, {
-      lease,
-      read: this.#noRead(task),
-      isMissing: false,
-      hadTags: stale.tagging !== undefined,
-      isRefresh: true,
-    });
-    // The refresh goes on if callers that joined it leave.
-    flight.fill.callers++;
-    flight.outcome.catch((error: unknown) => this.#reportFailure(task, flight, stale, error));
-    await flight.outcome;
-    return true;
-  }
-}
-
-function servedStale(task: Task, stale: Filled): unknown {
-  if (task.note !== undefined) task.note.outcome = 'stale';
-  return outputOf(task, stale);
-}
-
-const outputOf = ({ options }: Task, { value, output }: Filled): unknown =>
-  options.validate === undefined ? value : output;
-
-/** Another call's value with this call's output; undefined if it fails this call's `validate`. */
-async function accept({ options }: Task, filled: Filled): Promise<Filled | undefined> {
-  if (options.validate === undefined) return filled;
-  const result = await validate(options.validate, filled.value);
-  return 'output' in result ? { ...filled, ...result } : undefined;
-}
-
-function isHit({ options }: Task, found: Judged): found is Judged & Freshness & { readonly isStale?: false } {
-  if (!('freshUntil' in found) || found.isStale === true || options.refresh === true) return false;
-  return found.freshUntil === Number.POSITIVE_INFINITY || found.freshUntil > Date.now();
-}
-
-/** Resolves to undefined if the outcome takes longer. */
-function within({ entry }: Task, { outcome, fill }: Flight, ms: number): Promise<Outcome | undefined> {
-  return new Promise((resolve, reject) => {
-    const giveUp = (): void => {
-      // Once the loader has ended, the stale value is known to be outdated.
-      if (fill.loadSeconds === undefined) resolve(undefined);
+  #tell(flag: number): void {
+    // The renewals of a long list may take longer than their interval.
+    if (this.token === undefined || (this.#isTelling && flag === RequestFlag.RENEW)) return;
+    this.#isTelling = this.task.entry !== undefined;
+    // A lease that is neither renewed nor given back ends by itself.
+    const end = (): void => {
+      this.#isTelling = false;
     };
-    const cancel = limitAppTime(entry ? () => entry.batcher.open.noteOverdue(entry.index, giveUp) : giveUp, ms);
-    void outcome.then(resolve, reject).then(cancel);
-  });
+    const told = this.base.cache.lease(this.task, flag).then(end, end);
+    void this.task.background?.add(told);
+  }
+
+  /**
+   * Takes over the lease that a read got, unless the loader has begun: the moment must be from before that. To the node
+   * all callers are alike, so "taken" may mean by this flight.
+   */
+  adopt(lease: Lease, leaseStamp: number): void {
+    if (this.hasLoaderBegun) return;
+    const token = tokenOf(lease);
+    const isOwn = !this.lease.isTaken && token !== undefined && token === this.token;
+    if (isOwn && (lease.moment ?? token) < (this.lease.moment ?? token)) return;
+    this.leaseStamp = leaseStamp;
+    this.#setLease(isOwn && lease.isTaken ? { ...lease, isTaken: false } : lease);
+  }
+
+  #setLease(lease: Lease): void {
+    this.lease = lease;
+    this.load.token = lease.isTaken ? undefined : tokenOf(lease);
+  }
+
+  get hasLoaderBegun(): boolean {
+    return this.#tags !== undefined && this.stamp !== Number.POSITIVE_INFINITY;
+  }
+
+  get token(): Version | undefined {
+    return tokenOf(this.lease);
+  }
+
+  /** Only its own loader satisfies it. */
+  get isForced(): boolean {
+    return this.task.options.refresh === true;
+  }
+
+  get loadDeadlineMs(): number {
+    return loadDeadlineMsOf(this.task.options, this.base.settings);
+  }
+
+  /** How long this flight has waited for loaders: its own, those ahead of it, and those of other processes. */
+  get appMs(): number {
+    return this.#waitedMs + (this.#waitsSince === undefined ? 0 : appNow() - this.#waitsSince);
+  }
+
+  /** Whether a caller that fails now does so because of a loader. */
+  get isAppAtFault(): boolean {
+    return this.#hasAppFailed || this.#waitsSince !== undefined;
+  }
+
+  get isAborted(): boolean {
+    return this.#controller?.signal.aborted === true;
+  }
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    return this.#controller.signal;
+  }
+
+  /** Aborts the loader, if it heeds its signal. */
+  abort(reason: unknown): void {
+    if (!this.isAborted) this.onAbort?.(reason);
+    this.#controller ??= new AbortController();
+    this.#controller.abort(reason);
+  }
+
+  callLoader(): unknown {
+    const loader = this.task.load as Loader<unknown>;
+    this.noteLoaderStart();
+    return loader(new LoaderContext(this, (this.#tags as LoadTags).add));
+  }
+
+  loaderEnded(run: LoaderRun): void {
+    this.noteLoaderEnd(run);
+    this.base.loaderEnded(this.task.scope, run);
+  }
+
+  noteLoaderStart(): void {
+    this.stamp = ++this.base.stamps.last;
+  }
+
+  noteLoaderEnd(run: LoaderRun): void {
+    this.#endWait(run.startedAt + 1_000 * run.seconds);
+    this.#hasAppFailed = 'error' in run;
+    this.loadSeconds = run.seconds;
+  }
 }
+
+const ignore = (): undefined => undefined;
+
+/** For a read of the key that begins now. */
+export const nextRead = ({ tags }: FlightBase, task: Task): KeyRead => ({
+  sentBefore: tags.loadStamps.sentIn(task.scope),
+  markers: task.tags && [],
+});
+
+/** Asks for the lease of a key whose value is stale. */
+export const leaseOf = (cache: FlightCache, task: Task): Promise<Lease> =>
+  cache.lease(task, 0, task.deadlineMs).catch(() => NO_LEASE);
+
+/** `keepsProcess`: the timer keeps the process alive. */
+export const pause = (ms: number, keepsProcess = true): Promise<void> =>
+  new Promise((resolve) => {
+    const timer = setTimeout(resolve, ms);
+    if (!keepsProcess) timer.unref();
+  });

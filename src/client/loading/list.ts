@@ -1,5 +1,5 @@
 /**
- * getOrSetMany: each distinct key is a call of getOrSet (flight.ts), and they share their loader (batcher.ts).
+ * getOrSetMany: each distinct key is a call of getOrSet (flights.ts), and they share their loader (batcher.ts).
  *
  * A missing key costs memory, and a lease that must be renewed. So a long list reads on only until it has enough
  * missing keys for a batch, and then waits for those.
@@ -13,7 +13,7 @@ import { checkKey, joinKeys, type Key } from '../base/key.js';
 import { ackFlags } from '../calls/options.js';
 import type { ReadNote } from '../reading/counts.js';
 import { BatchEntry, Batcher } from './batcher.js';
-import type { Flights, KeyListener } from './flight.js';
+import type { Flights, KeyListener } from './flights.js';
 import { idOf } from './ids.js';
 import { ListBulks } from './list-bulks.js';
 import type { BatchLoader } from './loader.js';

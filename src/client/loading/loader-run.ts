@@ -17,7 +17,7 @@ export interface LoaderRun {
   readonly error?: unknown;
 }
 
-/** The fill or the batch for which a loader runs. */
+/** The flight or the batch for which a loader runs. */
 export interface Runner {
   readonly load: Load;
   readonly loadDeadlineMs: number;
@@ -45,10 +45,13 @@ function runWithPermit(runner: Runner): Promise<unknown> {
   }
   const startedAt = appNow();
   return new Promise((resolve, reject) => {
+    let endOverdue: (() => void) | undefined;
     const end = (hasFailed: boolean, result: unknown): void => {
+      endOverdue?.();
       if (!load.isRunning) return;
       cancelLimit();
       const run = { startedAt, seconds: (appNow() - startedAt) / 1_000, isRefresh };
+      load.endIfAborted = undefined;
       load.leave();
       load.permits.release(load);
       if (hasFailed) reject(result);
@@ -59,8 +62,13 @@ function runWithPermit(runner: Runner): Promise<unknown> {
       const message = `the loader did not end within ${loadDeadlineMs} ms`;
       const error = new HengeError('LOAD_DEADLINE', message, { key: load.key });
       runner.abort(error);
+      const onEnd = load.permits.countOverdue(loadDeadlineMs);
       end(true, error);
+      endOverdue = onEnd;
     }, loadDeadlineMs);
+    load.endIfAborted = () => {
+      if (runner.isAborted) end(true, runner.signal.reason);
+    };
     load.enter(call, { runner, end });
   });
 }

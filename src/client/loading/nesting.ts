@@ -1,5 +1,9 @@
 /**
- * Finds the loader from which getOrSet was called, and refuses waits that would form a cycle.
+ * Finds the loader from which getOrSet was called, and the waits that would form a cycle.
+ *
+ * A batch waits as a whole, although only some of its keys need the awaited one. So a cycle through a batch may not be
+ * in the data, and the key is then loaded a second time. The data has a cycle for certain once the loaders below a batch
+ * have asked for all of its keys: without one, some key would be needed by no other.
  *
  * The state belongs to the process, because a loader may call any client. Before Node 24 an AsyncLocalStorage slows
  * every promise of the process, so it is enabled only while a loader runs.
@@ -22,6 +26,15 @@ const open = new TransientMap<string, Load[]>();
 export class Load extends Ticket {
   /** The token of the fill lease that this load holds. */
   token: Version | undefined;
+  /** The load whose loader has begun this one. */
+  parent: Load | undefined;
+  /** The number of keys that its loader has got. */
+  keyCount = 1;
+  /** Set while its loader runs: stops waiting for that. */
+  endIfAborted: (() => void) | undefined;
+  /** A loader below its own has asked for its key. */
+  #isNeededBelow = false;
+  #neededBelowCount = 0;
   declare readonly permits: Permits;
   readonly key: Key;
   readonly id: string;
@@ -64,26 +77,50 @@ export class Load extends Ticket {
     return open.get(this.id)?.find((load) => load !== this && load.token === token);
   }
 
-  /** @throws HengeError LOAD_CYCLE if a load of the key by the client of `permits` is this one, or waits for it */
-  checkMayLoad(id: string, permits: Permits): void {
-    for (const load of open.get(id) ?? []) if (load.permits === permits) this.checkMayWaitFor(load);
+  /** Whether the loader of a batch waits for this load, directly or not. */
+  get holdsUpBatch(): boolean {
+    for (const load of this.#waitersOf()) if (load !== this && load.keyCount > 1) return true;
+    return false;
   }
 
-  /** @throws HengeError LOAD_CYCLE if `other` is this load, or waits for it */
-  checkMayWaitFor({ runner: other, key }: Load): void {
-    if (other !== this && other.awaited.size === 0) return;
-    // Breadth-first search through the waiters. Each one maps to the load that it waits for.
-    const reached = new Map<Load, Load | undefined>([[this, undefined]]);
-    for (const load of reached.keys()) {
-      if (load === other) throw cycleError(key, load, reached);
-      for (const waiter of load.waiters as ReadonlySet<Load>) if (!reached.has(waiter)) reached.set(waiter, load);
+  /** The key's loads by the client of `permits` that this one must not wait for. @throws as `wouldDeadlock` does */
+  loadsWaitingForThis(id: string, permits: Permits): Load[] | undefined {
+    const loads = open.get(id)?.filter((load) => load.permits === permits && this.wouldDeadlock(load));
+    return loads?.length ? loads : undefined;
+  }
+
+  /** Whether `other` is this load, or waits for it. @throws HengeError LOAD_CYCLE if that is due to the data */
+  wouldDeadlock(other: Load): boolean {
+    const { runner } = other;
+    if (runner !== this && runner.awaited.size === 0) return false;
+    const next = new Map<Load, Load | undefined>();
+    for (const load of this.#waitersOf(next)) if (load === runner) break;
+    if (!next.has(runner)) return false;
+    const cycle: Load[] = [];
+    for (let load: Load | undefined = runner; load !== undefined; load = next.get(load)) cycle.push(load);
+    if (!other.#isNeededBelow && runner.isRunning && this.#isBelow(runner)) {
+      other.#isNeededBelow = true;
+      runner.#neededBelowCount++;
+    }
+    const isAllNeeded = runner.#neededBelowCount >= runner.keyCount;
+    if (!isAllNeeded && cycle.some(({ keyCount }) => keyCount > 1)) return true;
+    // A flight behind another may have got the lease for which that one waits.
+    if (!cycle.some(({ isRunning }) => isRunning)) return true;
+    const message = `a loader waits for its own key (error.key), in a cycle of length ${cycle.length}`;
+    throw new HengeError('LOAD_CYCLE', message, { key: other.key });
+  }
+
+  #isBelow(runner: Load): boolean {
+    for (let load: Load | undefined = this; load !== undefined; load = load.parent) if (load === runner) return true;
+    return false;
+  }
+
+  /** This load and all that wait for it, breadth first. `next` maps each to the load that it waits for. */
+  *#waitersOf(next = new Map<Load, Load | undefined>()): Iterable<Load> {
+    next.set(this, undefined);
+    for (const load of next.keys()) {
+      yield load;
+      for (const waiter of load.waiters as ReadonlySet<Load>) if (!next.has(waiter)) next.set(waiter, load);
     }
   }
-}
-
-function cycleError(key: Key, first: Load, next: ReadonlyMap<Load, Load | undefined>): HengeError {
-  let length = 0;
-  for (let load: Load | undefined = first; load !== undefined; load = next.get(load)) length++;
-  const message = `a loader waits for its own key (error.key), in a cycle of length ${length}`;
-  return new HengeError('LOAD_CYCLE', message, { key });
 }

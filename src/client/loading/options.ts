@@ -109,13 +109,15 @@ export interface Task {
   readonly tags: readonly string[] | undefined;
   /** Of each request. */
   readonly deadlineMs: number;
-  /** The value of `FillBase.stamps` when the call began. */
+  /** The value of `FlightBase.stamps` when the call began. */
   readonly stamp: number;
   readonly background: Background | undefined;
   readonly note: ReadNote | undefined;
   /** Undefined for a single call. */
   readonly entry: BatchEntry | undefined;
   readonly bulks: ListBulks | undefined;
+  /** The second load of a refresh, whose first had a conflict. */
+  readonly isRepeat?: boolean;
 }
 
 export const GET_OR_SET_OPTIONS: Names<GetOrSetOptions> = {

@@ -9,6 +9,7 @@
  *   a lent permit     serves one load at a time                serves as many as the limit, so their queries can batch
  *   free permits      go to nested loads first                 go to top-level loads
  *   stalled loaders   count, and their origin is served last   count only for origins that have one (origins.ts)
+ *   overdue loaders   count until they end, or for a while     do not count
  *
  * Background loads get half of the permits.
  */
@@ -27,6 +28,11 @@ const QUEUED_MS_MAX = 10_000;
 const HANGING_ORIGINS_MAX = 10;
 /** A loader has stalled when it has seen so many renewals of its lease: after about a second. */
 const STALLED_TICKS = 2;
+/**
+ * A loader that has missed its deadline may never end. It counts as long again, and at least so long: less than a load
+ * that comes afterwards may wait.
+ */
+const OVERDUE_MS_MIN = 8_000;
 
 interface Queued {
   /** The load is not in its queue while it waits only for a loan. */
@@ -92,6 +98,24 @@ export class Permits {
     this.update(ticket);
   }
 
+  /** A loader has missed its deadline, and its query may run on. Returns the function to call when it ends. */
+  countOverdue(loadDeadlineMs: number): (() => void) | undefined {
+    if (!this.#isStrict) return undefined;
+    let isCounted = true;
+    const end = (): void => {
+      if (!isCounted) return;
+      isCounted = false;
+      clearTimeout(timer);
+      this.#runningCount--;
+      this.#owners.all--;
+      this.#admit();
+    };
+    const timer = setTimeout(end, Math.max(OVERDUE_MS_MIN, loadDeadlineMs)).unref();
+    this.#runningCount++;
+    this.#owners.all++;
+    return end;
+  }
+
   /** Called at each renewal of the load's lease. */
   tick(ticket: Ticket): void {
     if (!ticket.isRunning || ++ticket.ticks < STALLED_TICKS) return;
@@ -140,7 +164,7 @@ export class Permits {
   readonly #hasRoomFor = ({ isBackground, isStalled }: Origin): boolean =>
     this.#hasRoom(isBackground, !this.#isStrict && !isStalled);
 
-  /** A waiter that does not run is a fill behind another. It needs a loan only if a loader may be waiting for it. */
+  /** A waiter that does not run is a flight behind another. It needs a loan only if a loader may be waiting for it. */
   #mayLend(waiter: Ticket): boolean {
     const loans = this.#loans.get(waiter)?.size ?? 0;
     if (this.#isStrict) return loans === 0 && !this.#isAtBound;

@@ -1,12 +1,18 @@
 /**
  * The option `validate`. The cache holds what the loader returned, and each caller checks that for itself. So a schema
  * that transforms sees the same input at a hit and at a miss, and releases with different schemas can share a key.
+ *
+ * A validator may edit its input, so it never gets a value that is stored or shared afterwards.
  */
 
 import { reasonOf } from '../../protocol/failure.js';
+import { abortable } from '../base/abort.js';
 import { shown } from '../base/arguments.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
-import type { Key } from '../base/key.js';
+import { appNow } from '../base/moment.js';
+import { limitAppTime } from '../base/timers.js';
+import { decodeValue, encodeValue } from '../codec/codec.js';
+import type { GetOrSetManyOptions, LoadSettings, Task } from './options.js';
 
 /** A schema of zod, valibot or another library that follows version 1 of https://standardschema.dev. */
 export interface StandardSchema<Output = unknown> {
@@ -36,26 +42,89 @@ export function checkValidator(given: Validator): void {
   throw wrongArgument(`validate must be a function or a Standard Schema, not ${shown(given)}`);
 }
 
-/** Never rejects: a predicate may well throw on a value of another shape. Undefined is no value, and passes. */
-export async function validate(validator: Validator, value: unknown): Promise<Validation> {
-  if (value === undefined) return { output: value };
+/** The time that a validator may take, and what may end the wait for it sooner. */
+interface Limit {
+  readonly ms: number;
+  readonly source?: { readonly signal: AbortSignal };
+}
+
+/** The value as a read would give it. One that cannot be encoded is refused later. */
+export function copyOf(value: unknown, settings: LoadSettings): unknown {
+  if (typeof value !== 'object' || value === null) return value;
   try {
-    // Some libraries' schemas are functions too.
-    if (!('~standard' in validator))
-      return (await validator(value as never)) ? { output: value } : { reason: 'the function did not return true' };
-    const result = (await validator['~standard'].validate(value)) as { value?: unknown; issues?: readonly Issue[] };
-    return result.issues ? { reason: describe(result.issues[0]), cause: result.issues } : { output: result.value };
-  } catch (cause) {
-    return { reason: reasonOf(cause), cause };
+    const { encoding, bytes } = encodeValue(value, settings);
+    const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    const copy = decodeValue(encoding, buffer, 0, buffer.length, settings.classes);
+    return copy === undefined ? value : copy;
+  } catch {
+    return value;
   }
 }
 
-/** The output for a loaded value. Rejects with INVALID_VALUE. */
-export async function validateLoaded(validator: Validator, value: unknown, key: Key): Promise<unknown> {
-  const result = await validate(validator, value);
-  if ('output' in result) return result.output;
-  const { reason, cause } = result;
-  throw new HengeError('INVALID_VALUE', `the loaded value does not pass validate: ${reason}`, { key, cause });
+/** For a value from the cache. Never rejects: one whose check takes too long fails it. */
+export function validate({ options }: Task, value: unknown, settings: LoadSettings): Promise<Validation> {
+  const ms = options.loadDeadlineMs ?? settings.loadDeadlineMs;
+  return check(options, value, { ms }).catch((cause: unknown) => ({ reason: reasonOf(cause), cause }));
+}
+
+/**
+ * The output for a loaded value. `flaw`: only the loader's own object passes, so every read would miss.
+ * Rejects with INVALID_VALUE or LOAD_DEADLINE.
+ */
+export async function validateLoaded(
+  { options, key }: Task,
+  value: unknown,
+  settings: LoadSettings,
+  limit: Limit,
+): Promise<{ readonly output: unknown; readonly flaw?: HengeError }> {
+  const startedAt = appNow();
+  const copy = copyOf(value, settings);
+  const asRead = await check(options, copy, limit);
+  if ('output' in asRead) return asRead;
+  const ms = Math.max(1, limit.ms - (appNow() - startedAt));
+  const asLoaded = copy === value ? asRead : await check(options, value, { ...limit, ms });
+  const { reason, cause } = 'output' in asLoaded ? asRead : asLoaded;
+  const what = 'output' in asLoaded ? 'passes validate only before it is encoded' : 'does not pass validate';
+  const flaw = new HengeError('INVALID_VALUE', `the loaded value ${what}: ${reason}`, { key, cause });
+  if ('output' in asLoaded) return { ...asLoaded, flaw };
+  throw flaw;
+}
+
+/** A predicate may well throw on a value of another shape. Undefined is no value, and passes. Rejects at the limit. */
+async function check(options: GetOrSetManyOptions, value: unknown, limit: Limit): Promise<Validation> {
+  const validator = options.validate as Validator;
+  if (value === undefined) return { output: value };
+  const thrown = (cause: unknown): Validation => ({ reason: reasonOf(cause), cause });
+  const judge = (result: unknown): Validation => {
+    if (!('~standard' in validator)) return result ? { output: value } : { reason: 'the function did not return true' };
+    const { issues, value: output } = result as { value?: unknown; issues?: readonly Issue[] };
+    return issues ? { reason: describe(issues[0]), cause: issues } : { output };
+  };
+  let result: unknown;
+  try {
+    // Some libraries' schemas are functions too.
+    result = '~standard' in validator ? validator['~standard'].validate(value) : validator(value as never);
+    if (typeof (result as Partial<PromiseLike<unknown>> | undefined)?.then !== 'function') return judge(result);
+  } catch (cause) {
+    return thrown(cause);
+  }
+  return within(Promise.resolve(result).then(judge).catch(thrown), limit);
+}
+
+async function within(checked: Promise<Validation>, { ms, source }: Limit): Promise<Validation> {
+  let cancel: (() => void) | undefined;
+  const limited = new Promise<Validation>((resolve, reject) => {
+    cancel = limitAppTime(
+      () => reject(new HengeError('LOAD_DEADLINE', 'validate did not end within loadDeadlineMs')),
+      ms,
+    );
+    void checked.then(resolve);
+  });
+  try {
+    return await (source === undefined ? limited : abortable(limited, source.signal));
+  } finally {
+    cancel?.();
+  }
 }
 
 function describe(issue: Issue | undefined): string {

@@ -1,6 +1,6 @@
 /**
  * The clock of a scope: a key that every invalidation writes. Its versions are the *moments* by which values and
- * markers are compared (docs/internals/protocol.md, "Tags").
+ * markers are compared (docs/internals/protocol.md, "Tags"). Its value names the last invalidations (clock-log.ts).
  */
 
 import type { Version } from '../../protocol/index.js';
@@ -8,15 +8,21 @@ import { HengeError } from '../base/errors.js';
 import { type Begun, ReadFlag } from '../calls/call.js';
 import type { AckLevel, StoreOptions } from '../calls/options.js';
 import { tokenOf } from '../calls/response.js';
+import { baseOf, boundOf, type ClockEntry, entryOf, isOpenLog, LOGGED_GROUPS_MAX } from './clock-log.js';
 import type { MarkerStore } from './marker-store.js';
 import { ALWAYS, CLOCK_TTL_MS, clockKey, explained } from './markers.js';
 import { NEVER } from './options.js';
 
 /** The clock's version, or the token of its fill lease if it is missing. A user who may only read gets no token. */
-export type ClockReading = { readonly moment: string } | { readonly token: Version | undefined };
+export type ClockReading = { readonly moment: string; readonly log: string } | { readonly token: Version | undefined };
 
 /** Among the shared reads of a scope. No tag is empty. */
 const NAME = '';
+
+interface Advance {
+  readonly ack: AckLevel;
+  readonly mayLog: boolean;
+}
 
 export class Clock {
   /** Readings whose token has been used. Thousands of refills may share one. */
@@ -52,15 +58,36 @@ export class Clock {
       const reading = known ?? (await this.read(scope, deadlineAt));
       if ('moment' in reading) return reading.moment;
       this.start(scope, reading, deadlineAt);
-      return await this.#moment(scope, false, deadlineAt);
+      return (await this.#entry(scope, false, deadlineAt))?.version ?? NEVER;
     } catch (error) {
       throw explained(error);
     }
   }
 
-  /** A moment that is no older than any invalidation that has ended; ALWAYS if this user cannot tell. */
-  sure(scope: string, deadlineAt: number): Promise<string> {
-    return this.#moment(scope, true, deadlineAt);
+  /** A moment that is no older than any invalidation of the group that has ended; ALWAYS if this user cannot tell. */
+  async sure(scope: string, group: number, deadlineAt: number): Promise<string> {
+    const entry = await this.#entry(scope, true, deadlineAt);
+    return entry === undefined ? ALWAYS : boundOf(entry, group);
+  }
+
+  /**
+   * Begins an invalidation of the groups, and resolves to its moment. `mayLog`: enough copies are there, so the clock's
+   * value has all invalidations that have ended. Otherwise it is replaced, and the invalidation counts for all groups.
+   */
+  async advance(scope: string, groups: ReadonlySet<number>, write: Advance, deadlineAt: () => number): Promise<string> {
+    const { ack, mayLog } = write;
+    if (mayLog && groups.size < LOGGED_GROUPS_MAX) {
+      const entries = Array.from(groups, entryOf).join('');
+      const append = () => this.store.append(clockKey(scope), entries, ack, deadlineAt());
+      const logged = (await append()) ?? (await this.#create(scope, ack, deadlineAt()).then(append));
+      if (logged !== undefined) {
+        const { version, length } = logged;
+        // If this loses against another invalidation, that one begins the next log.
+        if (!isOpenLog(length)) await this.#write(scope, version, { ifVersion: version, ack }, deadlineAt());
+        return version;
+      }
+    }
+    return (await this.#write(scope, '', { ack }, deadlineAt())) as string;
   }
 
   /** The moment now, unless the scope has no clock. */
@@ -71,7 +98,7 @@ export class Clock {
   /**
    * A moment that is earlier than all invalidations since a read got the token. Every invalidation writes the clock,
    * which voids the token even if that clock is lost again. So a clock that was created with the token is such a
-   * moment. It holds the token as its value, for the other loads that have the same one.
+   * moment. It has the token as its base, which the other loads with that token can use.
    */
   async since(scope: string, token: Version | undefined, deadlineAt: number): Promise<string> {
     if (token === undefined) return NEVER;
@@ -79,7 +106,7 @@ export class Clock {
       const created = await this.#write(scope, token, { ifVersion: token }, deadlineAt);
       if (created !== undefined) return created;
       const clock = await this.store.entry(clockKey(scope), ReadFlag.PRIMARY, deadlineAt);
-      return clock?.value === token ? clock.version : NEVER;
+      return clock?.value === token ? clock.version : baseOf(clock?.value) === token ? token : NEVER;
     } catch (error) {
       throw explained(error);
     }
@@ -87,20 +114,23 @@ export class Clock {
 
   async #read(scope: string, deadlineAt: number, begun: Begun): Promise<ClockReading> {
     const found = await this.store.leased(clockKey(scope), deadlineAt, begun);
-    return 'bytes' in found ? { moment: found.version ?? NEVER } : { token: tokenOf(found) };
+    return 'bytes' in found
+      ? { moment: found.version ?? NEVER, log: found.bytes.toString('latin1') }
+      : { token: tokenOf(found) };
   }
 
-  async #moment(scope: string, isSure: boolean, deadlineAt: number): Promise<string> {
+  /** Creates a missing clock. Undefined if this user may not. */
+  async #entry(scope: string, isSure: boolean, deadlineAt: number): Promise<ClockEntry | undefined> {
     for (;;) {
       const level = isSure ? this.store.sureLevel : ReadFlag.PRIMARY;
       const entry = await this.store.entry(clockKey(scope), level, deadlineAt);
-      if (entry !== undefined) return entry.version;
+      if (entry !== undefined) return entry;
       try {
         const version = await this.#create(scope, level === ReadFlag.QUORUM ? 'quorum' : 'one', deadlineAt);
-        if (version !== undefined) return version;
+        if (version !== undefined) return { version, value: '' };
       } catch (error) {
         if (!(error instanceof HengeError) || error.code !== 'REFUSED') throw error;
-        return isSure ? ALWAYS : NEVER;
+        return undefined;
       }
     }
   }

@@ -12,7 +12,7 @@ import { ReadFlag } from '../calls/call.js';
 import type { AckLevel, WriteOptions } from '../calls/options.js';
 import type { Clock } from './clock.js';
 import { type MarkerStore, msLeft } from './marker-store.js';
-import { ALWAYS, CLOCK_TTL_MS, clockKey, explained, groupKey, type Marker, markerOf, tagKey } from './markers.js';
+import { ALWAYS, CLOCK_TTL_MS, explained, groupKey, groupOf, type Marker, markerOf, tagKey } from './markers.js';
 import { NEVER } from './options.js';
 import { refillGroup } from './refill.js';
 
@@ -121,11 +121,11 @@ export class Invalidations {
   /** Tries until the deadline. False: only leaders have the invalidation. */
   async #persist(job: Job, deadlineAt: () => number): Promise<boolean> {
     const { router } = this.store;
-    for (;;) {
+    for (let mayLog = true; ; mayLog = false) {
       try {
         if (router.topology === undefined) await router.known(msLeft(router, deadlineAt()));
         const { copies } = this.store;
-        await this.#write(job, copies === 'enough' ? 'quorum' : 'one', deadlineAt());
+        await this.#write(job, copies === 'enough' ? 'quorum' : 'one', deadlineAt(), mayLog && copies !== 'short');
         if (copies === 'enough' || this.store.copies === copies) return copies !== 'short';
       } catch (error) {
         if (!isPassing(error) || router.isCutOff || deadlineAt() - router.now <= 2 * RETRY_MS) throw error;
@@ -136,11 +136,11 @@ export class Invalidations {
     }
   }
 
-  async #write({ scope, tags, staleMs, isLocal }: Job, ack: AckLevel, deadlineAt: number): Promise<void> {
+  async #write({ scope, tags, staleMs, isLocal }: Job, ack: AckLevel, deadlineAt: number, mayLog = false) {
     const { store } = this;
     const level = { ack, local: isLocal };
     const soon = (): number => Math.min(deadlineAt, store.router.now + STEP_MS);
-    const moment = (await store.set(clockKey(scope), '', { ttl: CLOCK_TTL_MS, ack }, soon())) as string;
+    const moment = await this.clock.advance(scope, new Set(tags.map(groupOf)), { ack, mayLog }, soon);
     const groups = new Set(tags.map((tag) => groupKey(scope, tag)));
     await Promise.all(Array.from(groups, (key) => store.delete(key, level, soon())));
     const end = async (tag: string): Promise<unknown> => {

@@ -17,7 +17,7 @@ import type { RequestRouter } from '../routing/request-router.js';
 import type { Clock, ClockReading } from './clock.js';
 import { explained } from './markers.js';
 
-export type LoadStamp = ClockReading | { readonly error: unknown };
+export type LoadStamp = ClockReading | { readonly moment: string } | { readonly error: unknown };
 
 /** After so many values without tags, and no loader that added any, a client expects none of the next loader. */
 const PLAIN_VALUES_MIN = 16;

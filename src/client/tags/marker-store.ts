@@ -1,10 +1,18 @@
 /** The requests for clocks and markers, and the levels that the cluster allows for them. Keys are whole. */
 
-import { Encoding, Opcode, RequestFlag, type Version } from '../../protocol/index.js';
+import {
+  Encoding,
+  Opcode,
+  RequestFlag,
+  type ResponseFrame,
+  readVersion,
+  Status,
+  type Version,
+} from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { type Begun, Bulk, type Found, ReadFlag, ResultKind } from '../calls/call.js';
-import { putSetOptions } from '../calls/extras.js';
-import { ackFlags, localFlag, type StoreOptions, type WriteOptions } from '../calls/options.js';
+import { putSetOptions, putTtl, TTL_AT } from '../calls/extras.js';
+import { type AckLevel, ackFlags, localFlag, type StoreOptions, type WriteOptions } from '../calls/options.js';
 import { type Draft, RequestBuilder } from '../calls/request.js';
 import type { Entry, Kept, Lease } from '../calls/response.js';
 import type { Near } from '../near/near.js';
@@ -57,6 +65,18 @@ export class MarkerStore {
     draft.encoding = Encoding.UTF8;
     draft.value = text;
     return this.#send(draft, deadlineAt);
+  }
+
+  /** Resolves to the new version and length; to undefined if the key is missing. */
+  async append(key: string, text: string, ack: AckLevel, deadlineAt: number) {
+    const flags = ackFlags(ack, 0) | RequestFlag.NO_CREATE | RequestFlag.WANT_META;
+    const draft = this.#begin(Opcode.APPEND, key, flags, ResultKind.OUTCOME);
+    draft.extrasBytes = 8;
+    putTtl(draft, TTL_AT, 0);
+    draft.encoding = Encoding.UTF8;
+    draft.value = text;
+    const { status, extras, value } = await this.#send<ResponseFrame>(draft, deadlineAt);
+    return status === Status.OK ? { version: readVersion(extras, 0), length: value.readUInt32LE() } : undefined;
   }
 
   delete(key: string, { ack, local }: WriteOptions, deadlineAt: number): Promise<boolean> {

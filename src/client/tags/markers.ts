@@ -30,7 +30,8 @@ export const CLOCK_TTL_MS = 30 * DAY_MS;
 const PROTECTED = 'p';
 
 export const clockKey = (scope: string): string => reservedKey(scope, 'clock');
-export const groupKey = (scope: string, tag: string): string => reservedKey(scope, `group:${slotOf(tag) % GROUPS}`);
+export const groupOf = (tag: string): number => slotOf(tag) % GROUPS;
+export const groupKey = (scope: string, tag: string): string => reservedKey(scope, `group:${groupOf(tag)}`);
 export const tagKey = (scope: string, tag: string): string => reservedKey(scope, `tag:${tag}`);
 
 /** Markers that were refilled between the same two invalidations are equal, so most reads in a row find one text. */

@@ -17,8 +17,9 @@
 import { Encoding, type Version } from '../../protocol/index.js';
 import { tokenOf } from '../calls/response.js';
 import type { Clock } from './clock.js';
+import { boundOf } from './clock-log.js';
 import type { MarkerStore } from './marker-store.js';
-import { ALWAYS, CLOCK_TTL_MS, groupKey, type Marker, markerOf, TAG_TTL_MS, tagKey } from './markers.js';
+import { ALWAYS, CLOCK_TTL_MS, groupKey, groupOf, type Marker, markerOf, TAG_TTL_MS, tagKey } from './markers.js';
 import { NEVER } from './options.js';
 
 export interface RefillJob {
@@ -78,7 +79,7 @@ export class Refill {
     const ofGroup = mayHaveGroup
       ? markerOf(await store.text(groupKey(scope, tag), store.sureLevel, deadlineAt))
       : undefined;
-    const dead = ofGroup?.dead ?? (await clock.sure(scope, deadlineAt));
+    const dead = ofGroup?.dead ?? (await clock.sure(scope, groupOf(tag), deadlineAt));
     if (dead === ALWAYS) return { dead, stale: NEVER };
     if (ofGroup === undefined) this.clockMoment = dead;
     this.stored = Promise.all([fill(job, group, dead, CLOCK_TTL_MS), fill(job, own, dead, TAG_TTL_MS)]);
@@ -90,7 +91,7 @@ export class Refill {
 export async function refillGroup(job: RefillJob): Promise<void> {
   const group = await probe(job, groupKey(job.scope, job.tag));
   if (group?.token === undefined) return;
-  const dead = await job.clock.sure(job.scope, job.deadlineAt);
+  const dead = await job.clock.sure(job.scope, groupOf(job.tag), job.deadlineAt);
   if (dead !== ALWAYS) await fill(job, group, dead, CLOCK_TTL_MS);
 }
 
@@ -108,11 +109,13 @@ async function probe({ store, deadlineAt }: RefillJob, key: string): Promise<Pro
 }
 
 /** The least moment that a refill from the clock can get. A missing clock is created meanwhile. */
-async function probeClock({ clock, scope, deadlineAt }: RefillJob): Promise<string> {
+async function probeClock({ clock, scope, tag, deadlineAt }: RefillJob): Promise<string> {
   const reading = await clock.read(scope, deadlineAt).catch(() => undefined);
   if (reading === undefined) return NEVER;
   clock.start(scope, reading, deadlineAt);
-  return 'moment' in reading ? reading.moment : ALWAYS;
+  return 'moment' in reading
+    ? boundOf({ version: reading.moment as Version, value: reading.log }, groupOf(tag))
+    : ALWAYS;
 }
 
 /** A marker that is not stored is refilled by the next read. */

@@ -10,6 +10,8 @@ export interface Item {
   expiresAt: number;
   /** First part of the item's version. */
   time: bigint;
+  /** The time of its data, if that is older: it was touched or loaded (native/commands/fill_leases.h). */
+  dataTime?: bigint | undefined;
   writtenAt?: number;
   /** Counts the keys as they are created, so it grows along the map. */
   order?: number;

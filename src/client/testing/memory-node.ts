@@ -18,6 +18,9 @@ import {
   type RequestFrame,
   type ResponseFrame,
   Status,
+  VERSION_BYTES,
+  VERSION_IS_MOMENT,
+  VERSION_USE_AT,
 } from '../../protocol/index.js';
 import { LinkedMap } from '../base/linked-map.js';
 import { isWrapped } from '../codec/codec.js';
@@ -135,7 +138,12 @@ export class MemoryNode {
     if (item === undefined || !this.#hasEnded(id, item, this.now())) return item;
     this.#remove(id);
     if (this.#isCleared(id, item)) this.around.listener?.happened(EventKind.DELETED, key);
-    else this.around.listener?.happened(EventKind.EXPIRED, key, item);
+    else {
+      this.around.listener?.happened(EventKind.EXPIRED, key, item);
+      // A load of the key goes on. The trace has expired too, so it is nobody's token.
+      if (item.leasedAt) this.#tokens.set(id, { ...item, value: NOTHING, keyBytes: key.length });
+      this.#tokens.trim({ bytesMax: TOKENS_BYTES_MAX });
+    }
     return undefined;
   }
 
@@ -150,15 +158,18 @@ export class MemoryNode {
   }
 
   /** Stores the item and completes `reply`, unless the budget refuses it. */
-  #put({ key, flags }: RequestFrame, content: Omit<Item, 'time'>, reply?: Partial<Reply>): Reply {
+  #put(frame: RequestFrame, content: Omit<Item, 'time'>, reply?: Partial<Reply>): Reply {
+    const { key, flags } = frame;
     const { budget, listener } = this.around;
     const { encoding, expiresAt, isProtected } = content;
+    const dataTime = isLoadResult(frame) ? frame.extras.readBigUInt64LE(8) + 1n : undefined;
     const id = idOf(key);
     // Not from Node's pool, where a small value would keep a whole block alive.
     const value = Buffer.alloc(content.value.length);
     value.set(content.value);
     const order = this.items.get(id)?.order ?? ++this.#keysCreated;
-    const item = { encoding, value, expiresAt, isProtected, order, time: this.#nextTime(), writtenAt: this.now() };
+    const time = this.#nextTime();
+    const item = { encoding, value, expiresAt, isProtected, order, time, dataTime, writtenAt: this.now() };
     if (budget?.admit(id, item) === false) return { status: Status.PROTECTED_FULL };
     this.items.set(id, item);
     this.#tokens.delete(id);
@@ -192,7 +203,8 @@ export class MemoryNode {
     }
     const hints = wantsLease && isValueless ? this.#lease(item, flags) : 0;
     const value = isValueless ? NOTHING : item.value;
-    return { status: Status.OK, hints, encoding: item.encoding, value, ...this.#metaOf(flags, item) };
+    const meta = wantsLease && isValueless ? this.#leaseMetaOf(flags, item) : this.#metaOf(flags, item);
+    return { status: Status.OK, hints, encoding: item.encoding, value, ...meta };
   }
 
   #leaseMissing(key: Buffer, flags: number): Reply {
@@ -206,7 +218,15 @@ export class MemoryNode {
     this.#tokens.set(idOf(key), token);
     this.#tokens.trim({ bytesMax: TOKENS_BYTES_MAX });
     const hints = this.#lease(token, flags);
-    return { status: Status.NOT_FOUND, hints, ...this.#metaOf(RequestFlag.WANT_META, token) };
+    return { status: Status.NOT_FOUND, hints, ...this.#leaseMetaOf(flags | RequestFlag.WANT_META, token) };
+  }
+
+  #leaseMetaOf(flags: number, item: Item): { extras?: Buffer } {
+    const { extras } = this.#metaOf(flags, item);
+    if (extras === undefined || (flags & RequestFlag.WANT_MOMENT) === 0) return extras ? { extras } : {};
+    const moment = Buffer.from(extras.subarray(0, VERSION_BYTES));
+    moment.writeBigUInt64LE(this.#nextTime());
+    return { extras: Buffer.concat([extras, moment]) };
   }
 
   /** Gives the lease to this caller, or says by a hint that another one has it (native/commands/fill_leases.cc). */
@@ -227,9 +247,10 @@ export class MemoryNode {
     if ((flags & RequestFlag.IF_ABSENT) !== 0 && item !== undefined)
       return { status: Status.EXISTS, ...described(item) };
     if ((flags & RequestFlag.IF_VERSION) !== 0) {
-      const time = (item ?? this.#tokens.get(idOf(key)))?.time;
+      const token = this.#tokens.get(idOf(key));
+      const last = item ?? (isLoadResult(frame) || (token?.expiresAt ?? 0) > this.now() ? token : undefined);
       const refusal = item === undefined ? Status.NOT_FOUND : Status.VERSION_MISMATCH;
-      if (time !== extras.readBigUInt64LE(8)) return { status: refusal };
+      if (last === undefined || !meetsCondition(frame, last)) return { status: refusal, hints: hintsOf(frame) };
       const isSpared = item !== undefined && extras[IF_UNWRAPPED_AT] === 1 && isWrapped(item.encoding);
       if (isSpared) return { status: Status.EXISTS, ...described(item, true) };
     }
@@ -242,11 +263,12 @@ export class MemoryNode {
     return this.#put(frame, { encoding, value, expiresAt, isProtected }, met);
   }
 
-  #delete({ key, flags, extras }: RequestFrame): Reply {
+  #delete(frame: RequestFrame): Reply {
+    const { key, flags } = frame;
     const item = this.#find(key);
     this.#tokens.delete(idOf(key));
-    const isOther = (flags & RequestFlag.IF_VERSION) !== 0 && item?.time !== extras.readBigUInt64LE(0);
-    if (item !== undefined && isOther) return { status: Status.VERSION_MISMATCH };
+    if (item !== undefined && (flags & RequestFlag.IF_VERSION) !== 0 && !meetsCondition(frame, item))
+      return { status: Status.VERSION_MISMATCH, hints: hintsOf(frame) };
     this.around.listener?.happened(EventKind.DELETED, key);
     if (item === undefined) return { status: Status.NOT_FOUND };
     this.#remove(idOf(key));
@@ -278,6 +300,7 @@ export class MemoryNode {
     if (isOther || isExposed) return { status: Status.VERSION_MISMATCH, ...this.#metaOf(flags, item) };
     item.expiresAt = this.#expiryOf(extras, 0);
     item.isProtected &&= item.expiresAt !== Number.POSITIVE_INFINITY;
+    item.dataTime ??= item.time;
     item.time = this.#nextTime();
     item.writtenAt = this.now();
     this.around.budget?.admit(idOf(key), item);
@@ -357,6 +380,20 @@ export class MemoryNode {
     return { extras };
   }
 }
+
+const versionAt = ({ opcode }: RequestFrame): number => (opcode === Opcode.SET ? 8 : 0);
+
+const isLoadResult = (frame: RequestFrame): boolean =>
+  (frame.opcode === Opcode.SET || frame.opcode === Opcode.DELETE) &&
+  (frame.flags & RequestFlag.IF_VERSION) !== 0 &&
+  frame.extras[versionAt(frame) + VERSION_USE_AT] === VERSION_IS_MOMENT;
+
+function meetsCondition(write: RequestFrame, { time, dataTime = time }: Item): boolean {
+  const given = write.extras.readBigUInt64LE(versionAt(write));
+  return isLoadResult(write) ? dataTime <= given : time === given;
+}
+
+const hintsOf = (refused: RequestFrame): number => (isLoadResult(refused) ? Hint.NEWER : 0);
 
 const asksProtection = (flags: number): boolean => (flags & RequestFlag.PROTECT) !== 0;
 const wantsWrapper = (flags: number): boolean => (flags & RequestFlag.WANT_WRAPPER) !== 0;

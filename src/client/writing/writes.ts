@@ -74,7 +74,7 @@ export class Writes implements Writer {
     switch (opcode) {
       case Opcode.SET:
         if ((flags & IF_ABSENT) !== 0) return this.#first;
-        if ((flags & IF_VERSION) !== 0) return draft.extras[IF_UNWRAPPED_AT] === 0 ? undefined : this.#first;
+        if ((flags & IF_VERSION) !== 0) return draft.extras[IF_UNWRAPPED_AT] === 1 ? this.#first : undefined;
         if ((flags & KEEP_TTL) === 0) return undefined;
         draft.flags |= WANT_META;
         return this.#first;

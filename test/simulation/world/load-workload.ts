@@ -1,9 +1,10 @@
 /**
- * Applications that load single keys and overlapping lists, for check/loads.ts. They use three kinds of key:
+ * Applications that load single keys and overlapping lists, for check/loads.ts. They use four kinds of key:
  *
- * - `row`: deleted, refreshed, absent, stale, and written in two shapes
+ * - `row`: deleted, refreshed, touched, expired, absent, stale, and written in two shapes
  * - `once`: only ever loaded, in a window that moves on
  * - `unstored`: used for one load, whose result is not stored
+ * - `disturbed`: used for one load, during which the old value is touched or expires
  */
 
 import type { Random } from '../../../rig/random.js';
@@ -22,7 +23,12 @@ const WINDOW_STEP_MS = 25;
 const UNLIMITED = Number.POSITIVE_INFINITY;
 const STRICT = { read: 'quorum', ack: 'quorum', onCacheError: 'throw' } as const;
 const KEPT = { ttl: '1h', staleIfError: '1h' } as const;
-const TIMINGS = [{}, { ttl: 50, staleWhileRevalidate: '1h' }, { ttl: 50, staleIfError: '1h', jitter: 0.5 }] as const;
+const TIMINGS = [
+  {},
+  { ttl: 40 },
+  { ttl: 50, staleWhileRevalidate: '1h' },
+  { ttl: 50, staleIfError: '1h', jitter: 0.5 },
+] as const;
 
 const UNSTORED = {
   undefined: { value: undefined, ttl: '1h' },
@@ -41,6 +47,7 @@ export const LOAD_STATES = {
   shared: 'a list got a value that another call loaded meanwhile',
   removed: 'an unstored result removed the old value',
   spared: 'an unstored result spared a newer write',
+  undisturbed: 'a result was stored although the old value was touched or expired',
 };
 
 export class LoadWorkload {
@@ -51,6 +58,8 @@ export class LoadWorkload {
     deletes: [],
     absences: [],
     unstored: [],
+    disturbed: [],
+    reports: [],
     loadCounts: new Map(),
   };
   open = 0;
@@ -98,7 +107,10 @@ export class LoadWorkload {
 
   async #run(client: SimClient): Promise<void> {
     const rows = () => this.#loadRows(client, this.#someOf(ROWS));
-    const deeds = [rows, rows, () => this.#delete(client), () => this.#loadOnce(client), () => this.#supersede(client)];
+    const others = [this.#delete, this.#touch, this.#loadOnce, this.#supersede, this.#disturb];
+    const deeds = [rows, rows, rows, ...others.map((deed) => () => deed.call(this, client))];
+    const report = (key: unknown) => this.loads.reports.push({ key: String(key), atMs: this.#nowMs });
+    await client.call(async (henge) => henge.on('unstored', report));
     while (!this.#isStopped) {
       this.#track(this.random.pick(deeds)());
       await this.#sleep(2 * PAUSE_MS);
@@ -182,6 +194,33 @@ export class LoadWorkload {
     const { outcome } = await client.call((henge) => henge.delete(key, { ack: 'quorum' }));
     this.world.note(`${client.name} deletes ${key} since ${beganMs.toFixed(3)}: ${outcome}`);
     if (outcome === 'ok') this.loads.deletes.push({ key, beganMs, endedMs: this.#nowMs });
+  }
+
+  async #touch(client: SimClient): Promise<void> {
+    await client.call((henge) => henge.touch(this.random.pick(ROWS), this.random.pick([20, '1h']), { ack: 'quorum' }));
+  }
+
+  async #disturb(client: SimClient): Promise<void> {
+    const { random, world } = this;
+    const keys = Array.from({ length: random.pick([1, 3]) }, () => keyOf(`disturbed${this.#unstoredKeys++}`));
+    const [cause, [old, options]] = random.pick(Object.entries(CAUSES));
+    const [ttl, beganMs, before] = [random.pick([1, '2h'] as const), this.#nowMs, world.view];
+    await client.call(async (henge) => {
+      const query = async (key: string): Promise<string> => {
+        await henge.touch(key, ttl, { ack: 'quorum' });
+        await this.#sleep(PAUSE_MS);
+        return NEWER;
+      };
+      await this.#getOrSet(henge, keys, { ...old, query: async () => OLD });
+      await this.#sleep(PAUSE_MS);
+      const results = await this.#getOrSet(henge, keys, { ...options, ttl: '1h', query });
+      for (const key of keys.filter((_, at) => results[at] === NEWER)) {
+        const found = (await henge.getEntry(key, { read: 'quorum', stale: true }))?.value;
+        const [way, hasNewEpoch] = [`${cause}, touched for ${ttl}`, before.next !== undefined || world.view !== before];
+        this.loads.disturbed.push({ key, beganMs, endedMs: this.#nowMs, way, found, hasNewEpoch });
+        world.sometimes(found === NEWER, LOAD_STATES.undisturbed);
+      }
+    }, UNLIMITED);
   }
 
   /** Stores old values, loads results that are not stored, and reads what is left. */

@@ -102,8 +102,9 @@ it('takes the ttl and the tags of each key from functions', async () => {
 it('runs nested in loaders with one permit, and refuses a cycle', async () => {
   const nested = (keys: string[]) => list(cache, 'ab').then(() => rows(keys));
   expect(await cache.getOrSet('page', () => cache.getOrSetMany(['c', 'd'], nested))).toEqual(['C', 'D']);
-  const cyclic = cache.getOrSetMany(['e', 'f'], (keys) => list(cache, 'f').then(() => rows(keys)));
-  await expect(cyclic).rejects.toMatchObject({ code: 'LOAD_CYCLE', key: 'f' });
+  const cyclic = (keys: string[]): Promise<unknown> =>
+    cache.getOrSetMany(keys, (missing) => cyclic(['f']).then(() => rows(missing)));
+  await expect(cyclic(['e', 'f'])).rejects.toMatchObject({ code: 'LOAD_CYCLE', key: 'f' });
 });
 
 it.each([true, false])('aborts its loader only if no key has a caller; one has: %s', async (hasCaller) => {

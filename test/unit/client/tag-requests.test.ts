@@ -7,7 +7,12 @@ import { type Disturbance, ReferenceCluster } from '../../support/client-cluster
 import { PORT } from '../../support/client-server.js';
 
 const tags = ['t'];
-const NAMES = { [Opcode.GET]: 'get', [Opcode.SET]: 'set', [Opcode.DELETE]: 'delete' } as Record<number, string>;
+const NAMES = {
+  [Opcode.GET]: 'get',
+  [Opcode.SET]: 'set',
+  [Opcode.APPEND]: 'append',
+  [Opcode.DELETE]: 'delete',
+} as Record<number, string>;
 const eventually = (check: () => unknown) => vi.waitFor(check, { timeout: 30_000, interval: 10 });
 const isMarker = ({ key }: RequestFrame): boolean => key.includes('henge:tag:');
 
@@ -42,7 +47,7 @@ describe('on three nodes', () => {
   it('invalidates at quorum, from the clock down, and refills from a quorum after getting the tokens', async () => {
     await start();
     await client.invalidateTags(tags);
-    expect(seen.splice(0)).toEqual(['set clock 1', 'delete group 1', 'delete tag 1']);
+    expect(seen.splice(0)).toEqual(['append clock 1', 'delete group 1', 'delete tag 1']);
     expect(await client.get('k')).toBeUndefined();
     await eventually(() => expect(seen).toHaveLength(8));
     // The requests of one step go to several nodes, and arrive in any order.
@@ -103,7 +108,7 @@ describe('on three nodes', () => {
     await client.set('kept', 1, { tags: ['u'] });
     await client.invalidateTags(tags);
     await client.delete('\0henge:tag:u');
-    disturb = ({ opcode }) => (opcode === Opcode.SET ? { status: Status.REFUSED } : undefined);
+    disturb = ({ opcode }) => (opcode === Opcode.GET ? undefined : { status: Status.REFUSED });
     expect(await client.getMany(['k', 'kept'])).toEqual([undefined, 1]);
     await expect(client.invalidateTags(tags)).rejects.toThrow('namespace');
   });

@@ -1,0 +1,529 @@
+/**
+ * getOrSet: each call reads its key, and calls that miss share one flight (Go's singleflight).
+ *
+ *   call ──▶ read ──▶ fresh ──────────────────────────────▶ value
+ *              │      stale, within staleWhileRevalidate ─▶ value, and a flight in the background
+ *              │      missing, too stale or bad ▶ flight ─▶ value
+ *              │                                 └ fails ─▶ stale, within staleIfError, or the error
+ *              └ cache fails ─▶ onCacheError
+ *
+ * A call must not get a value from before a change that ended before the call began. Every write, delete and clear
+ * changes the token of the key's fill lease, so a call joins a running load only if its own read got that token.
+ *
+ * A call has no token if the cache fails, or if its user may only read. It then joins a flight only if the loader began
+ * after the call. Otherwise it waits for the next flight, which begins when the present one ends.
+ *
+ * An invalidation of tags changes no token. So a call that joined a running load checks the value's tags afterwards.
+ *
+ * A caller's signal ends that caller's wait. The flight goes on for the others, and is aborted when no caller is left.
+ */
+
+import { isDueToSettings, rootReasonOf } from '../../protocol/failure.js';
+import { Purpose } from '../../protocol/index.js';
+import { abortable, abortError } from '../base/abort.js';
+import { addAppTime } from '../base/app-share.js';
+import { backgroundOf, resultOf } from '../base/background.js';
+import { closedError, HengeError } from '../base/errors.js';
+import type { Key } from '../base/key.js';
+import { limitAppTime, performance } from '../base/timers.js';
+import { readFlags } from '../calls/options.js';
+import { tokenOf } from '../calls/response.js';
+import type { Freshness } from '../codec/codec.js';
+import { CORRECTIONS } from '../connection/read-reports.js';
+import type { ReadCounts, ReadNote } from '../reading/counts.js';
+import type { Judged } from '../reading/value-resolver.js';
+import { Requests } from '../requests/requests.js';
+import { judge } from '../tags/marker-read.js';
+import { parseTags } from '../tags/options.js';
+import { Backoff } from './backoff.js';
+import {
+  type Filled,
+  Flight,
+  type FlightBase,
+  type KeyRead,
+  type LoadEvents,
+  leaseOf,
+  NO_LEASE,
+  nextRead,
+  type Outcome,
+  pause,
+  WAIT_MS_MAX,
+} from './flight.js';
+import { FlightCache, isUndecodable, type LoadParts, UNUSABLE } from './flight-cache.js';
+import { ID_MARK, idOf } from './ids.js';
+import { LastValues } from './last-values.js';
+import { Load } from './nesting.js';
+import {
+  checkLoad,
+  fallbackMsOf,
+  GET_OR_SET_OPTIONS,
+  LIST_OPTIONS,
+  revalidateMsOf,
+  slowMsOf,
+  type Task,
+} from './options.js';
+import { Permits } from './permits.js';
+import { Renewals } from './renewals.js';
+import { TransientMap } from './transient-map.js';
+import { copyOf, validate } from './validation.js';
+
+/** How long after this client's clear tokens are in doubt. Nodes void them for a millisecond, plus clock skew. */
+const DOUBT_AFTER_CLEAR_MS = 250;
+/** Keys that refresh at once. Further ones stay stale until a later call. */
+const REFRESHES_MAX = 10_000;
+
+export interface KeyListener {
+  resolved(task: Task, value: unknown): void;
+  follow(task: Task, result: Promise<unknown>): void;
+}
+
+export class Flights {
+  readonly #base: FlightBase;
+  /** The newest flight of each key, for calls with a token and for calls without. */
+  readonly #leased = new TransientMap<string, Flight>();
+  readonly #unleased = new TransientMap<string, Flight>();
+  /** The refresh of each key; undefined during the pause after one that did not get the lease. */
+  readonly #revalidating = new Map<string, Promise<unknown> | undefined>();
+  readonly #lastValues: LastValues;
+  readonly #counts: ReadCounts;
+  readonly #backoff: Backoff;
+  readonly #open = new TransientMap<Flight, true>();
+  #hasWarned = false;
+  #isClosed = false;
+  #clearedAt: number | undefined;
+  /** Calls from before the last clear keep their token, so that the clear voids their value. */
+  #clearStamp = 0;
+
+  constructor(parts: LoadParts, events: LoadEvents) {
+    const { router, settings, tags } = parts;
+    // The write of a flight does not outdate that flight.
+    const requests = new Requests(parts, { forget: () => undefined }, '');
+    const cache = new FlightCache(parts, requests);
+    this.#counts = parts.counts;
+    this.#backoff = new Backoff(router.random);
+    this.#lastValues = new LastValues(settings);
+    const permits = new Permits(settings.loadsMax);
+    const renewals = new Renewals(router);
+    const ended = (flight: Flight, outcome: Outcome | undefined): void => this.#ended(flight, outcome);
+    this.#base = { cache, settings, permits, renewals, router, tags, stamps: { last: 0 }, ended, ...events };
+  }
+
+  /** Number of values that are being loaded. */
+  get count(): number {
+    return this.#open.size + this.#revalidating.size;
+  }
+
+  /** Ends the loads that no caller waits for, so that they do not keep the process alive. */
+  close(): void {
+    this.#isClosed = true;
+    for (const flight of this.#open.keys()) this.#endIfLeft(flight);
+  }
+
+  #endIfLeft(flight: Flight): void {
+    if (flight.waiting > 0 || this.#open.get(flight) === undefined) return;
+    flight.isFailureReported = true;
+    flight.abort(closedError());
+    flight.load.runner.endIfAborted?.();
+  }
+
+  /** Hot path: a hit costs its read, one `then` and two small objects. */
+  run(key: Key, load: Task['load'], options: Task['options'], scope: string, note?: ReadNote): Promise<unknown> {
+    const kept = this.#base.cache.near(key, options);
+    if (kept !== undefined && options.validate === undefined) {
+      this.#counts.nearHit(key, note);
+      return Promise.resolve(kept.value);
+    }
+    const task = this.taskOf(key, load, options, scope, note, GET_OR_SET_OPTIONS);
+    const read = nextRead(this.#base, task);
+    return resultOf(this.#settle(task, this.#first(task, kept, read), read), options.signal, task.background);
+  }
+
+  /** Begins one key of a list, and returns its first read. Hot path: a hit is handed over without another promise. */
+  begin(task: Task, list: KeyListener): Promise<unknown> {
+    const read = nextRead(this.#base, task);
+    const first = this.#first(task, this.#base.cache.near(task.key, task.options), read);
+    const decide = (found: Judged): void => {
+      try {
+        const result = this.#decide(task, found, read);
+        if (result instanceof Promise) list.follow(task, result);
+        else list.resolved(task, result);
+      } catch (error) {
+        list.follow(task, Promise.reject(error));
+      }
+    };
+    return first.then(decide, () => list.follow(task, this.#settle(task, first, read)));
+  }
+
+  /** @throws HengeError for a wrong argument */
+  taskOf(
+    given: Key,
+    load: Task['load'],
+    options: Task['options'],
+    scope: string,
+    note: Task['note'],
+    names: object,
+  ): Task {
+    const { settings, stamps } = this.#base;
+    const deadlineMs = checkLoad(load, options, settings, names);
+    const namesTags = options.tags !== undefined && !(typeof options.tags === 'function' && names === LIST_OPTIONS);
+    const tags = namesTags ? parseTags(options.tags) : undefined;
+    if (options.signal?.aborted) throw abortError(options.signal);
+    // The caller may reuse its buffer.
+    const key = typeof given === 'string' ? given : Buffer.from(given);
+    const background = backgroundOf(options, settings);
+    const id = idOf(key);
+    return {
+      key,
+      id,
+      load,
+      options,
+      tags,
+      deadlineMs,
+      scope,
+      stamp: stamps.last,
+      background,
+      note,
+      entry: undefined,
+      bulks: undefined,
+    };
+  }
+
+  #first(task: Task, kept: { readonly value: unknown } | undefined, read: KeyRead): Promise<Judged> {
+    if (kept === undefined) return this.#base.cache.first(task, read.markers);
+    return this.#base.cache.validated(task, Promise.resolve({ value: kept.value, freshUntil: Infinity, isKept: true }));
+  }
+
+  #settle(task: Task, first: Promise<Judged>, read: KeyRead): Promise<unknown> {
+    return first.then(
+      (found) => this.#decide(task, found, read),
+      (error) => (isUndecodable(error) ? this.#decide(task, UNUSABLE, read) : this.#withoutCache(task, error)),
+    );
+  }
+
+  #decide(task: Task, found: Judged, read: KeyRead): unknown {
+    if (!isHit(task, found)) {
+      this.#count(task, found);
+      return this.#miss(task, found, read);
+    }
+    if (found.isKept) this.#counts.nearHit(task.key, task.note);
+    if (found.tagging === undefined) this.#base.tags.loadStamps.count(false);
+    if (task.options.onCacheError === 'stale') this.#lastValues.remember(task.id, found);
+    return outputOf(task, found);
+  }
+
+  /** For a flight that begins without a read of the key's markers. */
+  #noRead({ scope }: Task): KeyRead {
+    return { sentBefore: this.#base.tags.loadStamps.sentIn(scope), markers: undefined };
+  }
+
+  /** The key is being written: later callers must not get a value that was read or loaded before. */
+  forget(key: Key): void {
+    if (this.#leased.size + this.#unleased.size + this.#lastValues.size === 0) return;
+    const id = idOf(key);
+    this.#leased.delete(id);
+    this.#unleased.delete(id);
+    this.#lastValues.delete(id);
+  }
+
+  /** A clear is being called. */
+  noteClear(): void {
+    this.#clearStamp = ++this.#base.stamps.last;
+  }
+
+  /** Like `forget`, for the keys that begin with the prefix. */
+  forgetAll(prefix: Key): void {
+    this.#base.tags.loadStamps.forget();
+    this.#clearedAt = performance.now();
+    const start = idOf(prefix);
+    for (const map of [this.#leased, this.#unleased, this.#lastValues]) {
+      for (const id of map.keys()) if (id.startsWith(start) || id.startsWith(ID_MARK)) map.delete(id);
+    }
+  }
+
+  /** Reports what the node cannot know of a call's first read, which found no fresh value. */
+  #count(task: Task, found: Judged): void {
+    if (('isTaken' in found && !found.isBroken) || task.options.refresh) return;
+    const { key, options } = task;
+    const read = { key, flags: readFlags(options.read, this.#base.settings.readFlags), isKept: found.isKept };
+    if ('freshUntil' in found && this.#servesStale(task, found)) {
+      if (found.isKept) this.#counts.nearHit(key, undefined);
+    } else if (found.isUnusable) this.#counts.unusable(read, CORRECTIONS.unusable);
+    else if (found.isBroken) this.#counts.unusable(read, Purpose.WAS_BROKEN);
+    else if ('freshUntil' in found) {
+      const isDead = found.freshUntil === Number.NEGATIVE_INFINITY;
+      this.#counts.unusable(read, isDead ? Purpose.WAS_INVALIDATED : Purpose.WAS_STALE);
+    }
+  }
+
+  /** Whether the caller gets the stale value without waiting for a loader. */
+  #servesStale(task: Task, found: Freshness): boolean {
+    if (task.options.refresh) return false;
+    const staleMs = Date.now() - found.freshUntil;
+    if (staleMs < revalidateMsOf(task.options)) return true;
+    return staleMs < fallbackMsOf(task.options) && this.#backoff.isPaused(task.id, found);
+  }
+
+  #miss(task: Task, found: Judged, read: KeyRead): unknown {
+    if ('isTaken' in found) return this.#join(task, this.#flightFor(new Flight(this.#base, task, found, read)));
+    if (!this.#servesStale(task, found)) return this.#replace(task, found, read);
+    if (!this.#backoff.isPaused(task.id, found)) this.#revalidate(task, found);
+    return servedStale(task, found);
+  }
+
+  /** Loads a value in place of one that is invalidated, too stale or unusable, or that the caller refreshes. */
+  async #replace(task: Task, old: Judged & Freshness, read: KeyRead): Promise<unknown> {
+    const { cache, router, tags, stamps } = this.#base;
+    const { invalidated } = old;
+    const fallback = Math.max(0, Date.now() - old.freshUntil) < fallbackMsOf(task.options) ? old : undefined;
+    const hadTags = (invalidated ?? old.tagging) !== undefined;
+    // A call that names tags accepts no value without a stamp.
+    const isDead =
+      invalidated !== undefined || (task.tags !== undefined && old.freshUntil === Number.NEGATIVE_INFINITY);
+    const leaseStamp = ++stamps.last;
+    const leased = leaseOf(cache, task);
+    // These go out with the request for the lease, so that the loader can begin as soon as that is granted.
+    const checked = isDead ? cache.versionIfDead(task.key, invalidated, router.now + task.deadlineMs) : undefined;
+    if (hadTags || isDead) tags.loadStamps.readNow(task.scope, task.deadlineMs);
+    const [lease, version] = await Promise.all([leased, checked]);
+    const own = new Flight(this.#base, task, lease, read);
+    own.isMissing = task.options.refresh === true || (version !== undefined && version === tokenOf(lease));
+    own.hadTags = hadTags;
+    own.mayBeLeft = fallback !== undefined && slowMsOf(task.options) < Infinity;
+    own.leaseStamp = leaseStamp;
+    return this.#join(task, this.#flightFor(own), fallback);
+  }
+
+  /** The cache could not be read. Errors of the caller are thrown; for all others `onCacheError` decides. */
+  async #withoutCache(task: Task, error: unknown, fallback?: Freshness): Promise<unknown> {
+    const isWrongCall = !(error instanceof HengeError) || error.code.startsWith('INVALID') || error.code === 'CLOSED';
+    const { onCacheError, refresh } = task.options;
+    if (isWrongCall || onCacheError === 'throw') throw error;
+    this.#warnOfSettings(error);
+    const mayUseLast = onCacheError === 'stale' && task.tags === undefined && !refresh;
+    const last = mayUseLast ? this.#lastValues.get(task.id) : undefined;
+    const accepted = last && (await this.#accept(task, last));
+    if (accepted !== undefined) return servedStale(task, accepted);
+    const own = new Flight(this.#base, task, NO_LEASE, this.#noRead(task));
+    own.cacheError = error;
+    return this.#join(task, this.#flightFor(own), fallback);
+  }
+
+  /** Such an error does not pass by itself, and no caller sees it. */
+  #warnOfSettings(error: HengeError): void {
+    if (this.#hasWarned || !isDueToSettings(error)) return;
+    this.#hasWarned = true;
+    const message = `Henge: getOrSet runs without the cache; check the settings: ${rootReasonOf(error)}`;
+    process.emitWarning(message, { code: 'HENGE_BAD_SETTINGS' });
+  }
+
+  /** A flight whose value is new enough for the call: one under way, or its own. @throws HengeError LOAD_CYCLE */
+  #flightFor(own: Flight): Flight {
+    const { task, token } = own;
+    const known = this.#homeOf(own).get(task.id);
+    const inCycle = own.isRefresh ? undefined : Load.current?.loadsWaitingForThis(task.id, this.#base.permits);
+    own.isImpatient = inCycle !== undefined;
+    if (inCycle !== undefined && (known === undefined || inCycle.includes(known.load))) return this.#begin(own);
+    if (token === undefined) {
+      if (known !== undefined && known.stamp > task.stamp && (known.isForced || !own.isForced)) return known;
+      // A list loads its other keys now, so a wait would cost it a further query.
+      return this.#begin(own, task.entry === undefined ? known : undefined);
+    }
+    const isUnbegun = own.isMissing && known?.stamp === Number.POSITIVE_INFINITY;
+    if (known === undefined || (known.token !== token && !isUnbegun)) {
+      own.isTokenInDoubt = known !== undefined || (this.#hasJustCleared && task.stamp >= this.#clearStamp);
+      return this.#begin(own);
+    }
+    known.adopt(own.lease, own.leaseStamp);
+    // A refresh must win over every load that began before its call, so it needs a moment from after that.
+    const isNewEnough = !own.isForced || (known.isForced && (!known.hasLoaderBegun || known.leaseStamp > task.stamp));
+    return isNewEnough ? known : this.#begin(own, known);
+  }
+
+  #homeOf({ token }: Flight): TransientMap<string, Flight> {
+    return token === undefined ? this.#unleased : this.#leased;
+  }
+
+  get #hasJustCleared(): boolean {
+    return this.#clearedAt !== undefined && performance.now() - this.#clearedAt < DOUBT_AFTER_CLEAR_MS;
+  }
+
+  #begin(flight: Flight, previous?: Flight): Flight {
+    this.#open.set(flight, true);
+    this.#homeOf(flight).set(flight.task.id, flight);
+    flight.begin(previous);
+    return flight;
+  }
+
+  #ended(flight: Flight, outcome: Outcome | undefined): void {
+    const { id, options } = flight.task;
+    this.#open.delete(flight);
+    flight.isLatest = this.#seal(flight);
+    // All callers may have left.
+    if (outcome === undefined) flight.outcome.catch(() => undefined);
+    if (outcome === undefined || !('value' in outcome)) return;
+    this.#backoff.succeeded(id);
+    const isRemembered = options.onCacheError === 'stale' || (this.#lastValues.size > 0 && this.#lastValues.has(id));
+    if (flight.isLatest && isRemembered) this.#lastValues.remember(id, outcome);
+  }
+
+  /** Lets no more callers join. False: none could any more. */
+  #seal(flight: Flight): boolean {
+    const { id } = flight.task;
+    if (this.#leased.get(id) === flight) return this.#leased.delete(id);
+    return this.#unleased.get(id) === flight && this.#unleased.delete(id);
+  }
+
+  /** `fallback`: the stale value that the caller gets if the flight fails or is slow. */
+  async #join(task: Task, flight: Flight, fallback?: Freshness): Promise<unknown> {
+    const { signal, onCacheError } = task.options;
+    const waiter = Load.current;
+    const slowMs = fallback === undefined ? Infinity : slowMsOf(task.options);
+    let outcome: Outcome | undefined;
+    if (task.note !== undefined) task.note.outcome = 'loaded';
+    const appMsBefore = task.note === undefined ? 0 : flight.appMs;
+    flight.callers++;
+    flight.waiting++;
+    task.entry?.leave();
+    if (slowMs === Infinity) this.#base.permits.urge(flight.load);
+    waiter?.waitFor(flight.load);
+    void task.background?.add(flight.outcome);
+    try {
+      signal?.throwIfAborted();
+      const awaited = slowMs === Infinity ? flight.outcome : within(task, flight, slowMs);
+      outcome = await (signal === undefined ? awaited : abortable(awaited, signal));
+      if (outcome === undefined) {
+        // The caller stays counted, so the load goes on when all others leave.
+        flight.outcome.catch((error: unknown) => this.#reportFailure(task, flight, fallback as Freshness, error));
+        return servedStale(task, fallback as Freshness);
+      }
+    } catch (error) {
+      if (task.note !== undefined && fallback === undefined) task.note.isAppError = flight.isAppAtFault;
+      if (signal?.aborted && --flight.callers === 0) {
+        this.#seal(flight);
+        flight.abort(signal.reason);
+      }
+      if (fallback === undefined) throw error;
+      if (!signal?.aborted) this.#reportFailure(task, flight, fallback, error);
+      return servedStale(task, fallback);
+    } finally {
+      if (task.note !== undefined) {
+        task.note.loadSeconds = flight.loadSeconds;
+        addAppTime(task.note, flight.appMs - appMsBefore);
+      }
+      waiter?.stopWaitingFor(flight.load);
+      flight.waiting--;
+      if (this.#isClosed) this.#endIfLeft(flight);
+    }
+    task.entry?.setPending(true);
+    if ('cacheError' in outcome) return this.#withoutCache(task, outcome.cacheError, fallback);
+    if (onCacheError === 'throw' && flight.stampError !== undefined) throw flight.stampError;
+    if (flight.storeError !== undefined && task.options.refresh) {
+      if (flight.storeError.code === 'LOAD_CONFLICT' && !task.isRepeat)
+        return this.#recheck({ ...task, isRepeat: true }, undefined);
+      if (onCacheError === 'throw') throw flight.storeError;
+    }
+    if (onCacheError === 'stale' && flight.isLatest) this.#lastValues.remember(task.id, outcome);
+    const isAccepted = task.options.validate === undefined || task.options.validate === flight.task.options.validate;
+    const accepted = isAccepted ? outcome : await this.#accept(task, outcome);
+    const isTagged = outcome.tagging !== undefined || task.tags !== undefined;
+    const isNewEnough = outcome.isLoaded === true && flight.stamp > task.stamp;
+    return accepted && (!isTagged || isNewEnough) ? outputOf(task, accepted) : this.#recheck(task, accepted);
+  }
+
+  /** The value of a flight, if the call accepts it and no invalidation has ended it. Otherwise it begins again. */
+  async #recheck(task: Task, filled: Filled | undefined): Promise<unknown> {
+    const { router, tags, cache, settings } = this.#base;
+    const { options, scope } = task;
+    let found: Judged;
+    let read: KeyRead;
+    try {
+      const tagging = filled?.tagging;
+      if (filled && tagging !== undefined && (task.tags === undefined || tagging.scope === scope)) {
+        const deadlineAt = router.now + task.deadlineMs;
+        const asking = { level: readFlags(options.read, settings.readFlags), deadlineAt, isNear: false };
+        const all = [...new Set([...tagging.tags, ...(task.tags ?? [])])];
+        if ((await judge(tagging.moment, tags.ask(tagging.scope, all, asking))) !== 'dead')
+          return outputOf(task, filled);
+      }
+      read = nextRead(this.#base, task);
+      found = await cache.again(task, read.markers);
+    } catch (error) {
+      return this.#withoutCache(task, error);
+    }
+    return isHit(task, found) ? outputOf(task, found) : this.#miss(task, found, read);
+  }
+
+  /** Another call's value with this call's output; undefined if it fails this call's `validate`. */
+  async #accept(task: Task, filled: Filled): Promise<Filled | undefined> {
+    const { settings } = this.#base;
+    if (task.options.validate === undefined) return filled;
+    const result = await validate(task, copyOf(filled.value, settings), settings);
+    return 'output' in result ? { ...filled, ...result } : undefined;
+  }
+
+  /** The flight has failed, and a caller gets the stale value instead of the error. */
+  #reportFailure({ id, key }: Task, flight: Flight, stale: Freshness, error: unknown): void {
+    if (flight.isFailureReported) return;
+    flight.isFailureReported = true;
+    this.#backoff.failed(id, stale);
+    this.#base.refreshFailed(key, error);
+  }
+
+  #revalidate(task: Task, stale: Freshness): void {
+    const isNew = !this.#revalidating.has(task.id) && this.#revalidating.size < REFRESHES_MAX;
+    if (isNew && this.#base.permits.hasRoomForRefresh(task)) {
+      // After an error the value stays stale, and a later caller tries again.
+      const begun = this.#refresh({ ...task, entry: task.entry?.forRefresh() }, stale).catch(() => true);
+      this.#revalidating.set(task.id, begun);
+      void begun.then(async (hadLease) => {
+        this.#revalidating.set(task.id, undefined);
+        if (!hadLease) await pause(WAIT_MS_MAX, false);
+        this.#revalidating.delete(task.id);
+      });
+    }
+    const refresh = this.#revalidating.get(task.id);
+    if (refresh !== undefined) void task.background?.add(refresh);
+  }
+
+  /** False: another process has the lease, or no node gave one. */
+  async #refresh(task: Task, stale: Freshness): Promise<boolean> {
+    const lease = await leaseOf(this.#base.cache, task);
+    task.entry?.leave();
+    if (lease.isTaken || tokenOf(lease) === undefined) return false;
+    const own = new Flight(this.#base, task, lease, this.#noRead(task));
+    own.isMissing = false;
+    own.hadTags = stale.tagging !== undefined;
+    own.isRefresh = true;
+    const flight = this.#flightFor(own);
+    // The refresh goes on if callers that joined it leave.
+    flight.callers++;
+    flight.outcome.catch((error: unknown) => this.#reportFailure(task, flight, stale, error));
+    await flight.outcome;
+    return true;
+  }
+}
+
+function servedStale(task: Task, stale: Filled): unknown {
+  if (task.note !== undefined) task.note.outcome = 'stale';
+  return outputOf(task, stale);
+}
+
+const outputOf = ({ options }: Task, { value, output }: Filled): unknown =>
+  options.validate === undefined ? value : output;
+
+function isHit({ options }: Task, found: Judged): found is Judged & Freshness & { readonly isStale?: false } {
+  if (!('freshUntil' in found) || found.isStale === true || options.refresh === true) return false;
+  return found.freshUntil === Number.POSITIVE_INFINITY || found.freshUntil > Date.now();
+}
+
+/** Resolves to undefined if the outcome takes longer. */
+function within({ entry }: Task, flight: Flight, ms: number): Promise<Outcome | undefined> {
+  return new Promise((resolve, reject) => {
+    const giveUp = (): void => {
+      // Once the loader has ended, the stale value is known to be outdated.
+      if (flight.loadSeconds === undefined) resolve(undefined);
+    };
+    const cancel = limitAppTime(entry ? () => entry.batcher.open.noteOverdue(entry.index, giveUp) : giveUp, ms);
+    void flight.outcome.then(resolve, reject).then(cancel);
+  });
+}
