@@ -25,9 +25,6 @@ const NODE_AT = 24;
 export const isProvisional = (version: Version): boolean =>
   version.startsWith(NO_EPOCH) || version.charAt(NODE_AT) >= '8';
 
-/** Whether the write was a touch or a loaded value, whose data may be older than the write (native/store/types.h). */
-export const mayBeOutdated = (version: Version): boolean => Number.parseInt(version.charAt(NODE_AT - 1), 16) % 2 === 1;
-
 const scratch = Buffer.alloc(HEX_DIGITS / 2);
 
 /** Hot path of getEntry and of conditional writes: one string, no other allocation. */

@@ -66,10 +66,15 @@ describe.each([{}, { forward: 'always' as const }, { clockOffsetMsMax: 3_000 }])
 });
 
 it('a delete wins over a load from before a hand-over to a node whose clock is behind', async () => {
-  using story = await begin({ clockOffsetMsMax: 5_000, nodes: 3 });
-  const { nodes, membership, schedule } = story.world;
+  using story = await begin({ clockOffsetMsMax: 5_000, nodes: 3, ttlMs: 10_000 });
+  const { nodes, membership, network, registry, schedule } = story.world;
+  const [ahead] = [...nodes].sort((a, b) => b.wallMs - a.wallMs) as [SimNode];
   await story.wait(3_000);
-  schedule.after(100, () => membership.drain([...nodes].sort((a, b) => b.wallMs - a.wallMs)[0] as SimNode));
+  for (const { name } of nodes) network.direction(ahead.name, name).cloggedUntilMs = schedule.nowMs + 400;
+  membership.drain(ahead);
+  await story.wait(200);
+  // The change's last epoch does not come.
+  for (const { name } of nodes) registry.faults.unreachable.add(name);
   later(story, 600, (cache) => cache.deleteMany(KEYS));
   const cached = await run(story, async (cache) => {
     await Promise.all(KEYS.map((key) => cache.getOrSet(key, after(1_000, 'older'), REFRESH)));

@@ -5,7 +5,6 @@ import {
   Feature,
   Hint,
   META_BYTES,
-  mayBeOutdated,
   Opcode,
   RESPONSE_HEADER_BYTES,
   type ResponseFrame,
@@ -237,8 +236,8 @@ function readOther(call: Call, frame: ResponseFrame): unknown {
   const { status } = frame;
   if (status === Status.OK) return contentOf(call.resultKind, frame);
   if (call.resultKind === ResultKind.LOCKED && (status === Status.EXISTS || status === Status.QUEUED)) return status;
-  if (status === Status.VERSION_MISMATCH && call.is(Mark.SUPERSEDES) && mayBeOlder(call, frame)) {
-    const message = 'the key was touched or loaded meanwhile, and its node cannot tell which value is newer';
+  if (status === Status.VERSION_MISMATCH && call.is(Mark.SUPERSEDES) && (frame.hints & Hint.NEWER) === 0) {
+    const message = 'the key has changed during the load, and its node cannot tell which value is newer';
     throw new HengeError('LOAD_CONFLICT', message);
   }
   const isOutcome = call.resultKind === ResultKind.OUTCOME;
@@ -246,13 +245,6 @@ function readOther(call: Call, frame: ResponseFrame): unknown {
   if (status !== Status.NOT_FOUND && !isUnmet) throw errorOf(status, frame.value.toString(), call);
   if (call.isPart || isOutcome) return copyOf(frame);
   return call.resultKind === ResultKind.FOUND ? false : undefined;
-}
-
-/** An older node gives no hint. It also refuses an unchanged item if it gets the moment of a newer node. */
-function mayBeOlder(call: Call, { hints, extras }: ResponseFrame): boolean {
-  if ((hints & Hint.NEWER) !== 0 || extras.length < VERSION_BYTES) return false;
-  const present = readVersion(extras, 0);
-  return mayBeOutdated(present) || present < readVersion(call.extras, call.opcode === Opcode.SET ? 8 : 0);
 }
 
 const CONDITIONAL: ReadonlySet<ResultKind> = new Set([
