@@ -122,8 +122,8 @@ bool FillLeases::isClearedSince(const Operation& operation, const Version& versi
   return marks.find(operation.key, version, Spares::DATABASES) != nullptr || !(marks.forgotten().version() < version);
 }
 
-// A missing key needs a moment from after the last failover, for the reasons of findToken(). Its ghost may have been replaced by that
-// of an older version, which the floor then says.
+// A missing key needs a moment from after the last failover, for the reasons of findToken(). The floor stands for the
+// traces that its slot has forgotten.
 bool FillLeases::supersedes(const Operation& operation, const Record* record, OperationResult* met) const {
   const Version& moment = operation.ifVersion;
   const Slot& slot = view_.slots[operation.slot];

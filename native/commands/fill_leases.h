@@ -1,5 +1,5 @@
-// Fill leases. One caller in the whole cluster loads a value that is missing or stale, and its result wins over all that
-// is older, and over nothing else. The idea is from "Scaling Memcache at Facebook" (Nishtala and others, NSDI 2013).
+// Fill leases. One caller in the whole cluster loads a value that is missing or stale, and its result wins over all
+// that is older, and over nothing else. The idea is from "Scaling Memcache at Facebook" (Nishtala et al., NSDI 2013).
 //
 // A lease comes with a *moment* of the key's clock. The result is stored if the key's data is no newer than that:
 //

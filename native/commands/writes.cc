@@ -124,7 +124,8 @@ void noteWrite(Store& store, ReplicaLinks& links, const Operation& operation, co
   written->version = draft.version;
   written->base = base;
   // The tombstone of a fill lease is no event: the key was missing before. Only the relay deletes notes.
-  if (store.events().isWatched(operation.key) && !(isTombstone && (draft.lease != 0 || reserved::isNote(operation.key))))
+  if (store.events().isWatched(operation.key) &&
+      !(isTombstone && (draft.lease != 0 || reserved::isNote(operation.key))))
     store.events().note(isTombstone ? protocol::EventKind::DELETED : protocol::EventKind::WRITTEN, operation.key);
 }
 
@@ -371,7 +372,7 @@ OperationResult Writes::remove(const Operation& operation, char* out) {
 // Gives a fill lease for a key that was missing a moment ago (fill_leases.h). `miss` is the result without a lease.
 OperationResult Writes::leaseMissing(const Operation& operation, const OperationResult& miss) {
   const KeyPlace place{operation.hash, operation.slot};
-  const OperationResult result =
+  OperationResult result =
       write(operation, 128, false, [&](const Record* record, Draft* draft, OperationResult* met) {
         met->status = record == nullptr ? protocol::Status::NOT_FOUND : protocol::Status::EXISTS;
         if (record != nullptr || leases_.leaseDeleted(operation, met) || isHolders(operation)) return false;
@@ -382,7 +383,11 @@ OperationResult Writes::leaseMissing(const Operation& operation, const Operation
   if (result.status == protocol::Status::EXISTS) return result;  // written between the two locks
   const bool hasFailed =
       result.status == protocol::Status::NOT_READY || result.status == protocol::Status::OUT_OF_MEMORY;
-  if (!hasFailed && !result.isUncached) return result;
+  if (!hasFailed && !result.isUncached) {
+    // A new token is its own moment.
+    if (operation.hasMoment && result.moment.isZero() && !isProvisional(result.version)) result.moment = result.version;
+    return result;
+  }
   // No tombstone can be written now. The caller gets its miss with a token that no SET will match.
   OperationResult unleased = miss;
   unleased.ttlMs = NO_LEASE_MS;

@@ -65,6 +65,14 @@ describe.each([{}, { forward: 'always' as const }, { clockOffsetMsMax: 3_000 }])
   });
 });
 
+it('a refresh of a missing key yields to a set that is then touched, and reports nothing', async () => {
+  using story = await begin();
+  const key = `new${KEY}`;
+  later(story, 100, (cache) => cache.set(key, 'set').then(() => cache.touch(key, '2h')));
+  await story.call((cache) => cache.getOrSet(key, after(500, 'new'), REFRESH));
+  expect(await run(story, async (cache) => [await cache.get(key), cache.metrics().unstored])).toEqual(['set', 0]);
+});
+
 it('a delete wins over a load from before a hand-over to a node whose clock is behind', async () => {
   using story = await begin({ clockOffsetMsMax: 5_000, nodes: 3, ttlMs: 10_000 });
   const { nodes, membership, network, registry, schedule } = story.world;

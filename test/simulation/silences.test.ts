@@ -329,6 +329,28 @@ describe('a delete that fails in an outage', () => {
     expect(await run(story, (cache) => cache.getMany(KEYS))).toEqual(KEYS.map(() => 2));
   });
 
+  it.each([0, 300])('runs before calls that are made %i ms later, while no connection is up', async (ms) => {
+    using story = await begin();
+    const { nodes, network, schedule } = story.world;
+    const keys = KEYS.slice(0, 4) as [string, string, string, string];
+    await run(story, (cache) => cache.setMany(keys.map((key) => [key, 100])));
+    const mend = cutApp(story);
+    for (const { name } of nodes) network.resetOne('app', name);
+    const results = await run(story, async (cache) => {
+      await cache.set(keys[0], 200, { deadlineMs: 100 }).catch(errorOf);
+      await cache.deleteMany(keys, { deadlineMs: 200 }).catch(errorOf);
+      const { waiting } = cache.metrics().lateDeletes;
+      await sleep(ms);
+      schedule.after(100, mend);
+      const [counted, taken, read, loaded] = keys;
+      return Promise.all([
+        ...[waiting, cache.increment(counted, 1, LONG_TIMEOUT), cache.take(taken, LONG_TIMEOUT)],
+        ...[cache.get(read, LONG_TIMEOUT), cache.getOrSet(loaded, () => 'new', LONG_TIMEOUT)],
+      ]);
+    });
+    expect(results).toEqual([4, 1, undefined, undefined, 'new']);
+  });
+
   it('at `all` runs while a replica is away, and holds up no write that needs fewer copies', async () => {
     using story = await begin({ rf: 3, nodes: 3 });
     const [other] = KEYS.slice(1) as [string];

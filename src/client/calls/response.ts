@@ -62,7 +62,7 @@ export interface Lease {
   readonly isTaken: boolean;
   /** The token is the version of an item, and not that of a missing key. */
   readonly hasItem?: boolean;
-  /** When the leader responded, if the token does not say that. A load that begins later wins over older data. */
+  /** When the leader responded. A load that begins later wins over older data. */
   readonly moment?: Version | undefined;
   /**
    * Condition for storing the loaded value, so that it replaces no newer write. Undefined: the client cannot tell

@@ -331,7 +331,16 @@ export class Operations {
         lateDeletes.owe({ ...call, key: draft.key, flags: draft.flags, isBehind: lateDeletes.isBehind(draft.key) });
       }
     };
-    return countOf(await this.#writeMany(keys, options, (key) => this.delete(key, options), { dropped }));
+    const sent: Promise<boolean>[] = [];
+    const deleteOne = (key: Key): Promise<boolean> =>
+      sent[sent.push(this.delete(key, options)) - 1] as Promise<boolean>;
+    try {
+      return countOf(await this.#writeMany(keys, options, deleteOne, { dropped }));
+    } catch (error) {
+      // The caller's next calls must find every key deleted or owed.
+      if (lateDeletes.takes(error)) await Promise.allSettled(sent);
+      throw error;
+    }
   }
 
   touch(key: Key, ttl: Ttl, options?: WriteOptions, condition?: TouchCondition): Promise<boolean> {

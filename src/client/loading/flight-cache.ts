@@ -199,19 +199,16 @@ export class FlightCache {
     return this.#supersede(draft, task, lease);
   }
 
-  /**
-   * The write stays in this region. Any other load of a missing key is new enough for an ordinary call, so its token
-   * serves as its moment. Older nodes and forwarders give no moment, and the key must then have kept its version.
-   */
+  /** The write stays in this region. Older nodes and forwarders give no moment: the key must then keep its version. */
   #supersede(draft: Draft, { bulks, options }: Task, lease: Lease): Promise<unknown> {
     const [version, at] = [lease.moment ?? tokenOf(lease), draft.extrasBytes];
-    const mayMeetOlder = lease.hasItem === true || options.refresh === true;
     draft.flags |= RequestFlag.LOCAL | RequestFlag.WANT_META;
     draft.bulk = bulks?.next('write');
     if (version !== undefined) {
       putVersion(draft, version);
-      if (lease.moment !== undefined || !mayMeetOlder) draft.extras[at + VERSION_USE_AT] = VERSION_IS_MOMENT;
-      if (mayMeetOlder) draft.marks |= Mark.SUPERSEDES;
+      if (lease.moment !== undefined) draft.extras[at + VERSION_USE_AT] = VERSION_IS_MOMENT;
+      // Any other load of a missing key is new enough for an ordinary call.
+      if (lease.hasItem || options.refresh) draft.marks |= Mark.SUPERSEDES;
     }
     return this.requests.send(draft, undefined);
   }

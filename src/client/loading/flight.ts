@@ -37,7 +37,7 @@ import { validateLoaded } from './validation.js';
 const WAIT_MS_MIN = 5;
 export const WAIT_MS_MAX = 500;
 /** The loader of a list holds many leases, for which the other process may wait in turn. So it waits only so long. */
-const BATCH_WAIT_MS_MAX = 1_000;
+const BATCH_WAIT_MS_MAX = 250;
 /** Most reads in search of a token that lasts, about 100 ms. Tokens keep changing if a key is deleted all the time. */
 const DOUBT_READS_MAX = 16;
 /** After so many loads of other processes with unusable values, a flight stops waiting. None may ever be usable. */

@@ -23,7 +23,7 @@ import { Purpose } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
 import { addAppTime } from '../base/app-share.js';
 import { backgroundOf, resultOf } from '../base/background.js';
-import { closedError, HengeError } from '../base/errors.js';
+import { closedError, HengeError, type HengeErrorCode } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { limitAppTime, performance } from '../base/timers.js';
 import { readFlags } from '../calls/options.js';
@@ -71,6 +71,9 @@ import { copyOf, validate } from './validation.js';
 const DOUBT_AFTER_CLEAR_MS = 250;
 /** Keys that refresh at once. Further ones stay stale until a later call. */
 const REFRESHES_MAX = 10_000;
+
+/** Errors of a read that are not the cache's. A cached value's `validate` may take too long. */
+const OWN_CODES: readonly HengeErrorCode[] = ['CLOSED', 'LOAD_DEADLINE'];
 
 export interface KeyListener {
   resolved(task: Task, value: unknown): void;
@@ -295,7 +298,8 @@ export class Flights {
 
   /** The cache could not be read. Errors of the caller are thrown; for all others `onCacheError` decides. */
   async #withoutCache(task: Task, error: unknown, fallback?: Freshness): Promise<unknown> {
-    const isWrongCall = !(error instanceof HengeError) || error.code.startsWith('INVALID') || error.code === 'CLOSED';
+    const isWrongCall =
+      !(error instanceof HengeError) || error.code.startsWith('INVALID') || OWN_CODES.includes(error.code);
     const { onCacheError, refresh } = task.options;
     if (isWrongCall || onCacheError === 'throw') throw error;
     this.#warnOfSettings(error);

@@ -2,8 +2,8 @@
  * Finds the loader from which getOrSet was called, and the waits that would form a cycle.
  *
  * A batch waits as a whole, although only some of its keys need the awaited one. So a cycle through a batch may not be
- * in the data, and the key is then loaded a second time. The data has a cycle for certain once the loaders below a batch
- * have asked for all of its keys: without one, some key would be needed by no other.
+ * in the data, and the key is then loaded a second time. The data has a cycle for certain once the loaders below a
+ * batch have asked for all of its keys: without one, some key would be needed by no other.
  *
  * The state belongs to the process, because a loader may call any client. Before Node 24 an AsyncLocalStorage slows
  * every promise of the process, so it is enabled only while a loader runs.

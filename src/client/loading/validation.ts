@@ -61,10 +61,10 @@ export function copyOf(value: unknown, settings: LoadSettings): unknown {
   }
 }
 
-/** For a value from the cache. Never rejects: one whose check takes too long fails it. */
+/** For a value from the cache. Rejects with LOAD_DEADLINE. */
 export function validate({ options }: Task, value: unknown, settings: LoadSettings): Promise<Validation> {
   const ms = options.loadDeadlineMs ?? settings.loadDeadlineMs;
-  return check(options, value, { ms }).catch((cause: unknown) => ({ reason: reasonOf(cause), cause }));
+  return check(options, value, { ms });
 }
 
 /**

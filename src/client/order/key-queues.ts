@@ -35,8 +35,8 @@ const WAITING_FACTOR = 4;
 export interface WriteWatcher {
   /** False while it has no use for `before`. */
   readonly isWatching: boolean;
-  /** May put a call of its own ahead of the write. */
-  before(write: Draft, sequence: number): void;
+  /** May put a call of its own ahead of this one. */
+  before(call: Draft, sequence: number): void;
   failed(queue: KeyQueue, write: Place, error: Error): void;
 }
 
@@ -89,7 +89,7 @@ export class KeyQueues {
     const isRead = drafted.opcode === Opcode.GET;
     const sequence = this.sequence ?? ++this.#calls;
     const draft = this.lists.size === 0 || drafted.isUnordered ? drafted : this.#behindLists(drafted, sequence, steps);
-    if (!isRead && this.watcher?.isWatching && !draft.isUnordered) this.watcher.before(draft, sequence);
+    if (this.watcher?.isWatching && !draft.isUnordered) this.watcher.before(draft, sequence);
     const isEncoded = isRead || (steps === undefined && (this.encoder === undefined || this.encoder.tryEncode(draft)));
     if (isEncoded && (isRead || !this.writer.isUpload(draft))) {
       if (draft.isUnordered) return isRead ? this.router.issue(draft) : this.writer.issue(draft);

@@ -154,6 +154,10 @@ export abstract class StartedWrites implements WriteList {
     this.changed(write, error);
   }
 
+  get lastWrite(): number {
+    return this.writtenBy;
+  }
+
   protected all(): Place[] {
     const writes: Place[] = [];
     for (let write = this.first; write !== undefined; write = write.next) writes.push(write);

@@ -214,6 +214,11 @@ export class RequestRouter {
     return link?.isUp && !link.isDoubtful ? link : undefined;
   }
 
+  /** Whether a write of the key with this deadline would fail at once. */
+  isUnreachable(key: Key, deadlineMs: number): boolean {
+    return this.#map.isClosed || this.#map.isUnreachable(this.#map.leaderOf(slotOf(key)), deadlineMs);
+  }
+
   addressOf(key: Key): string | undefined {
     return this.#map.leaderOf(slotOf(key))?.address;
   }

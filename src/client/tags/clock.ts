@@ -76,18 +76,15 @@ export class Clock {
    */
   async advance(scope: string, groups: ReadonlySet<number>, write: Advance, deadlineAt: () => number): Promise<string> {
     const { ack, mayLog } = write;
-    if (mayLog && groups.size < LOGGED_GROUPS_MAX) {
-      const entries = Array.from(groups, entryOf).join('');
-      const append = () => this.store.append(clockKey(scope), entries, ack, deadlineAt());
-      const logged = (await append()) ?? (await this.#create(scope, ack, deadlineAt()).then(append));
-      if (logged !== undefined) {
-        const { version, length } = logged;
-        // If this loses against another invalidation, that one begins the next log.
-        if (!isOpenLog(length)) await this.#write(scope, version, { ifVersion: version, ack }, deadlineAt());
-        return version;
-      }
-    }
-    return (await this.#write(scope, '', { ack }, deadlineAt())) as string;
+    const entries = Array.from(groups, entryOf).join('');
+    const append = () => this.store.append(clockKey(scope), entries, ack, deadlineAt());
+    const fits = mayLog && groups.size < LOGGED_GROUPS_MAX;
+    const logged = fits ? ((await append()) ?? (await this.#create(scope, ack, deadlineAt()).then(append))) : undefined;
+    const version = logged?.version ?? ((await this.#write(scope, '', { ack }, deadlineAt())) as Version);
+    // Begins the next log. If this loses against another invalidation, that one does.
+    if (mayLog && !isOpenLog(logged?.length ?? 0))
+      await this.#write(scope, version, { ifVersion: version, ack }, deadlineAt());
+    return version;
   }
 
   /** The moment now, unless the scope has no clock. */

@@ -9,7 +9,7 @@
  *
  *   an earlier write    the delete counts as called when that can run no more
  *   a later set         ends the debt if it succeeds
- *   another later one   waits for the delivery, since it builds on the value
+ *   another later call  waits for the delivery, since it builds on the value or shows it
  */
 
 import { Opcode, RequestFlag } from '../../protocol/index.js';
@@ -88,10 +88,14 @@ interface Debt extends DeleteCall {
   sparesAfter: number | undefined;
   /** It has run below its level, for which too few copies were there. */
   isUnconfirmed: boolean;
+  /** The client has written the key since, so a read cannot take it for deleted. */
+  isFollowed: boolean;
 }
 
-interface AwaitingWrite {
+/** A later call on the key of a debt. */
+interface LaterCall {
   readonly sequence: number;
+  readonly isWrite: boolean;
   readonly level: number;
 }
 
@@ -174,7 +178,8 @@ export class LateDeletes implements WriteWatcher {
     const sparesAfter = last.isBehind ? undefined : last.calledAt;
     if (known !== undefined) this.#remove(known);
     const debts = this.#bySlot.get(slot) ?? new Map<string, Debt>();
-    const debt: Debt = { ...last, key, id, flags, queue, awaitedUpTo, sparesAfter, isUnconfirmed: false };
+    const isFollowed = (queue?.lastWrite ?? 0) > last.sequence || (last === known && known.isFollowed);
+    const debt: Debt = { ...last, key, id, flags, queue, awaitedUpTo, sparesAfter, isUnconfirmed: false, isFollowed };
     this.#bySlot.set(slot, debts.set(id, debt));
     this.#counts.waiting++;
     this.#keyBytes += id.length;
@@ -192,33 +197,36 @@ export class LateDeletes implements WriteWatcher {
       this.#strays.add(queue.key);
   }
 
-  before(write: Draft, sequence: number): void {
+  before(call: Draft, sequence: number): void {
     const { queues } = this.parts;
-    const debt = this.#debtOf(write.key);
-    if (debt === undefined || debt.sequence >= sequence || write.opcode === Opcode.TOUCH) return;
-    if (isBlind(write)) {
+    const debt = this.#debtOf(call.key);
+    if (debt === undefined || debt.sequence >= sequence || call.opcode === Opcode.TOUCH) return;
+    const isWrite = call.opcode !== Opcode.GET;
+    if (isBlind(call)) {
       debt.queue ??= queues.observeAlways(debt.key);
       debt.awaitedUpTo = Math.max(debt.awaitedUpTo, sequence);
-    } else if (!debt.isUnconfirmed) {
-      const ahead = { sequence, level: write.flags & LEVEL_MASK };
-      const draft = new Draft().begin(Opcode.DELETE, debt.key, ResultKind.DONE, write.deadlineMs);
-      const run = (deadlineMs: number): Promise<void> => this.#deliverFirst(debt.key, ahead, deadlineMs);
-      // The write reports its own failure.
+    } else if (!debt.isUnconfirmed && (isWrite || !debt.isFollowed)) {
+      const later = { sequence, isWrite, level: isWrite ? call.flags & LEVEL_MASK : WriteLevel.ONE };
+      const draft = new Draft().begin(Opcode.DELETE, debt.key, ResultKind.DONE, call.deadlineMs);
+      const run = (deadlineMs: number): Promise<void> => this.#deliverFirst(debt.key, later, deadlineMs);
+      // The call reports its own failure.
       queues.sendAhead(draft, sequence, { run, madeAs: debt.sequence }).catch(() => undefined);
     }
+    debt.isFollowed ||= isWrite;
   }
 
-  /** Runs ahead of a write for as long as that may wait, and needs no more copies than that does. */
-  async #deliverFirst(key: Key, { sequence, level }: AwaitingWrite, deadlineMs: number): Promise<void> {
+  /** Runs ahead of a call for as long as that would wait for its leader, and needs no more copies than that does. */
+  async #deliverFirst(key: Key, later: LaterCall, deadlineMs: number): Promise<void> {
     const { router } = this.parts;
     const deadlineAt = router.now + deadlineMs;
     for (let isFirst = true; ; isFirst = false) {
       const debt = this.#debtOf(key);
-      if (debt === undefined || debt.sequence >= sequence || debt.isUnconfirmed) return;
-      if (router.isCutOff || router.now >= deadlineAt) throw new HengeError('DEADLINE', 'the delete is still owed');
+      if (debt === undefined || debt.sequence >= later.sequence || debt.isUnconfirmed) return;
+      if (router.isUnreachable(key, deadlineMs) || router.now >= deadlineAt)
+        throw new HengeError('DEADLINE', 'the delete is still owed');
       const link = router.soundLeaderOf(slotOf(key));
-      if (link !== undefined) await this.#deliverTo(link, [debt], level);
-      if (this.#isOwed(debt) && (link === undefined || !isFirst))
+      if (link !== undefined) await this.#deliverTo(link, [debt], later);
+      if (this.#isOwed(debt) && !debt.isUnconfirmed && (link === undefined || !isFirst))
         await new Promise((resolve) => setTimeout(resolve, AWAITED_ROUND_MS));
     }
   }
@@ -266,7 +274,7 @@ export class LateDeletes implements WriteWatcher {
     return mayLackCopy(topology) ? WriteLevel.QUORUM : WriteLevel.ALL;
   }
 
-  async #deliverTo({ clock }: NodeLink, debts: readonly Debt[], levelMax: number = WriteLevel.ALL): Promise<void> {
+  async #deliverTo({ clock }: NodeLink, debts: readonly Debt[], later?: LaterCall): Promise<void> {
     const sinceMs = this.parts.router.now;
     const readings: ClockReading[] = [];
     while (readings.length < READINGS) {
@@ -281,20 +289,20 @@ export class LateDeletes implements WriteWatcher {
     }
     const best = readings.reduce((a, b) => (b.heardAt - b.askedAt < a.heardAt - a.askedAt ? b : a));
     for (let at = 0; at < debts.length; at += BATCH_MAX) {
-      const outcomes = await Promise.all(
-        debts.slice(at, at + BATCH_MAX).map((debt) => this.#send(debt, best, levelMax)),
-      );
+      const outcomes = await Promise.all(debts.slice(at, at + BATCH_MAX).map((debt) => this.#send(debt, best, later)));
       if (!outcomes.includes(true)) return;
     }
   }
 
   /** False: it stays for the next round. */
-  async #send(debt: Debt, reading: ClockReading, levelMax: number): Promise<boolean> {
+  async #send(debt: Debt, reading: ClockReading, later: LaterCall | undefined): Promise<boolean> {
     const { router, writes, near } = this.parts;
     const isOverwritten = (debt.queue?.overwrittenBy ?? 0) > debt.sequence;
     debt.sparesAfter ??= router.now;
-    const wanted = Math.min(debt.flags & LEVEL_MASK, levelMax);
-    const level = Math.min(wanted, this.#levelMax);
+    const own = debt.flags & LEVEL_MASK;
+    const level = Math.min(own, later?.level ?? own, this.#levelMax);
+    // A second run could meet the later write, whose level decides how safe the key is.
+    const needsSecond = later === undefined ? isAnyAway(router.topology) : !later.isWrite;
     const flags = (debt.flags & ~LEVEL_MASK) | level;
     try {
       if (this.#isOwed(debt) && !isOverwritten) await writes.issue(draftOf(debt, flags, reading));
@@ -303,7 +311,7 @@ export class LateDeletes implements WriteWatcher {
       return !this.#isOwed(debt);
     }
     near?.forget(debt.key);
-    debt.isUnconfirmed = level < wanted && isAnyAway(router.topology) && !isOverwritten;
+    debt.isUnconfirmed = level < own && needsSecond && !isOverwritten;
     if (!debt.isUnconfirmed && this.#remove(debt)) this.#counts.delivered++;
     return true;
   }

@@ -68,15 +68,15 @@ describe('lists whose loaders read parents', () => {
 });
 
 it('a list makes one query while the cache is down', async () => {
-  server.intercept = () => ({ status: Status.BUSY });
   const app = await connect({ deadlineMs: 20 });
+  server.intercept = () => ({ status: Status.BUSY });
   const query = vi.fn((keys: string[]) => pass(200).then(() => rowsOf(keys)));
   const list = (at: number) => pass(30 * at).then(() => app.getOrSetMany([`k${at}`, `k${at + 1}`, 'hot'], query));
   await Promise.all(Array.from({ length: 20 }, (_, at) => list(at)));
   expect(query).toHaveBeenCalledTimes(20);
 });
 
-describe.each([0, 1, 300])('after %i invalidations, tags that are known only after a load', (count) => {
+describe.each([0, 1, 300, 'a bulk of'])('after %s invalidations, tags that are known only after a load', (count) => {
   const keys = Array.from({ length: 20 }, (_, at) => `k${at}`);
   const tags = (_: unknown, key: string) => [`user:${key}`];
   const WAYS = {
@@ -90,7 +90,8 @@ describe.each([0, 1, 300])('after %i invalidations, tags that are known only aft
 
   it.each(Object.entries(WAYS))('end by their own invalidation alone: %s', async (_, read) => {
     const editor = await connect();
-    for (let at = 0; at < count; at++) await editor.invalidateTags('earlier');
+    if (typeof count === 'string') await editor.invalidateTags(Array.from({ length: 500 }, (_, at) => `earlier${at}`));
+    else for (let at = 0; at < count; at++) await editor.invalidateTags('earlier');
     let edits: Promise<unknown> | undefined;
     await read(async (key) => {
       edits ??= pass(50).then(() => Promise.all(['x', 'y', 'user:k3'].map((tag) => editor.invalidateTags(tag))));
@@ -134,6 +135,7 @@ describe('validate', () => {
     cache.on('unstored', events);
     const validate = z.object({ link: z.instanceof(URL) });
     expect(await cache.getOrSet('k', () => ({ link }), { validate })).toEqual({ link });
+    await until(() => events.mock.calls.length > 0);
     expect(events.mock.calls).toMatchObject([['k', { code: 'INVALID_VALUE' }]]);
   });
 });
