@@ -126,6 +126,8 @@ const FOUND_WITH_FEATURES: readonly number[] = [
   1_730_479_078,
   // A node crashed and started again within a millisecond.
   311_360_126,
+  // A write in doubt turned out not to have run, and was sent again after its deadline.
+  355_141_599,
   // A publisher did not wait for a feed that was reset, and its worker died.
   918_223_551,
 ];

@@ -15,7 +15,7 @@ import type { Deadlines } from '../base/deadlines.js';
 import type { HengeError } from '../base/errors.js';
 import { type Call, Mark } from '../calls/call.js';
 import { Doubt, firstTryBytes } from '../calls/doubt.js';
-import { complete, lostError } from '../calls/response.js';
+import { complete, deadlineError, lostError } from '../calls/response.js';
 import type { NodeLink } from '../connection/link.js';
 import type { ClockReading } from '../connection/node-clock.js';
 import type { ClusterMap } from './cluster-map.js';
@@ -80,6 +80,10 @@ export class Repeats {
     const step = this.#stepOf(call, doubt, loss);
     if (step === 'send') {
       call.doubt = undefined;
+      if (this.deadlines.isOverdue(call.deadlineAt)) {
+        call.fail(deadlineError(call, true, undefined));
+        return false;
+      }
       call.setFirstTry(undefined);
     } else if (typeof step === 'object') {
       const hiddenMs = Math.max(0, step.wallOffsetMs - loss.wallOffsetMs - CLOCK_NOISE_MS);
