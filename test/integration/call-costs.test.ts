@@ -63,11 +63,11 @@ const session = { cookie: { originalMaxAge: 60_000 }, user: 7 };
 it.for<[string, (n: number) => Promise<unknown>, Costs]>([
   ['a get', () => client.get('key'), { requests: 1, writes: 1, promises: 1 }],
   ['a set', (n) => client.set('key', n), { requests: 1, writes: 1, promises: 1 }],
-  ['a miss', (n) => client.getOrSet(`plain:${n}`, load), { requests: 2, writes: 2, promises: 17 }],
+  ['a miss', (n) => client.getOrSet(`plain:${n}`, load), { requests: 2, writes: 2, promises: 14 }],
   [
     'a miss with two tags',
     (n) => client.getOrSet(`tagged:${n}`, load, { tags: ['a', 'b'] }),
-    { requests: 5, writes: 2, promises: 26 },
+    { requests: 5, writes: 2, promises: 23 },
   ],
   ['a free lock', () => client.withLock('job', load), { requests: 2, writes: 2, promises: 13 }],
 ])('%s costs what is pinned here', async ([, call, pinned]) => {
