@@ -126,6 +126,10 @@ napi_value takeOversizedSlots(const Call& call, ArenaBox& box) {
   return makeValue(call.env(), valueSizesOf(*box.memory()).takeDropped());
 }
 
+napi_value takeDiscardedSlots(const Call& call, ArenaBox& box) {
+  return makeValue(call.env(), box.memory()->view().side->header().discardedSlots.take());
+}
+
 napi_value loneWriteEpoch(const Call& call, ArenaBox& box) {
   return makeValue(call.env(), box.memory()->view().header->loneWriteEpoch.load());
 }
@@ -335,6 +339,7 @@ void defineArena(napi_env env, napi_value exports) {
                {"largestValueBytes", open<largestValueBytes>},
                {"measureValues", open<measureValues>},
                {"takeOversizedSlots", open<takeOversizedSlots>},
+               {"takeDiscardedSlots", open<takeDiscardedSlots>},
                {"limitProtected", open<memory<&Memory::limitProtected>>},
                {"limitSlow", open<limitSlow>},
                {"setQuotas", open<limitGroups>},

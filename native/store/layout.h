@@ -58,7 +58,8 @@ struct alignas(CACHE_LINE) Segment {
   uint32_t tombstones;
   uint64_t bytes;              // of live records and fragments
   uint32_t hasGhosts;          // once anything was evicted here; until then its ghost table is not even read
-  uint32_t hasVersionGhosts;   // likewise, once anything was evicted, expired or forgotten here
+  uint16_t hasVersionGhosts;   // likewise, once anything was evicted, expired or forgotten here
+  uint16_t strandedSlots;      // replication/stranded.h. Older releases take these bits for a part of the flag above
   uint32_t direct[DIRECT_PAGES];
   uint32_t directories;        // offset of the directories' offsets; each has those of further DIRECTORY_PAGES pages
   uint32_t order;              // chooses the order of the keys in the index (index.h)

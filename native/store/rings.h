@@ -28,6 +28,10 @@ class Rings {
   void push(uint32_t ring, uint16_t slot, uint64_t ms);
   InFlight oldest(uint32_t ring) const { return at(ring, view_.rings[ring].head.load(std::memory_order_relaxed)); }
   void pop(uint32_t ring, uint32_t count);
+  InFlight at(uint32_t ring, uint32_t number) const {
+    const uint64_t word = __atomic_load_n(entry(ring, number), __ATOMIC_RELAXED);
+    return InFlight{view_.localSlot(static_cast<uint16_t>(word)), word >> 16};
+  }
 
   // Marks all entries as missed by the ring's peer, and none of its replicas as in sync; then frees the ring.
   void lose(uint32_t ring, Locker& locker);
@@ -42,10 +46,6 @@ class Rings {
  private:
   uint64_t* entry(uint32_t ring, uint32_t number) const {
     return reinterpret_cast<uint64_t*>(view_.at(view_.rings[ring].frames)) + (number & (view_.ringEntries - 1));
-  }
-  InFlight at(uint32_t ring, uint32_t number) const {
-    const uint64_t word = __atomic_load_n(entry(ring, number), __ATOMIC_RELAXED);
-    return InFlight{view_.localSlot(static_cast<uint16_t>(word)), word >> 16};
   }
 
   View& view_;

@@ -51,13 +51,4 @@ uint64_t ValueSizes::walk(Store& store, uint32_t segment, uint64_t cursor) {
   return isSmall ? SEGMENT_END : next;
 }
 
-std::vector<uint32_t> ValueSizes::takeDropped() {
-  std::vector<uint32_t> slots;
-  for (uint32_t first = 0; first < protocol::SLOTS; first += 64) {
-    for (uint64_t bits = dropped_[first / 64].exchange(0); bits != 0; bits &= bits - 1)
-      slots.push_back(first + static_cast<uint32_t>(__builtin_ctzll(bits)));
-  }
-  return slots;
-}
-
 }  // namespace henge

@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "spec.h"
+#include "slot_notes.h"
 
 namespace henge {
 
@@ -30,9 +30,9 @@ class ValueSizes {
   // Does a part of the measurement under way. Any worker may, so a worker's death does not end it.
   void tick(Store& store);
 
-  void noteDropped(uint16_t slot) { dropped_[slot / 64].fetch_or(uint64_t{1} << slot % 64); }
+  void noteDropped(uint16_t slot) { dropped_.add(slot); }
   // The slots of the values that were too large for this node, since the last call.
-  std::vector<uint32_t> takeDropped();
+  std::vector<uint32_t> takeDropped() { return dropped_.take(); }
 
  private:
   uint64_t walk(Store& store, uint32_t segment, uint64_t cursor);
@@ -42,7 +42,7 @@ class ValueSizes {
   std::atomic<uint32_t> floorBytes_;
   // | number of the measurement, 8 bits | segment + 1, or 0 after the walk, 16 bits | cursor (visit.h) |
   std::atomic<uint64_t> position_;
-  std::atomic<uint64_t> dropped_[protocol::SLOTS / 64];
+  SlotNotes dropped_;
 };
 
 }  // namespace henge

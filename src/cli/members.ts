@@ -19,7 +19,7 @@ import {
   valueOption,
 } from './command.js';
 import { askForConsent, printWarnings } from './consent.js';
-import { clusterName, tellCluster } from './operator.js';
+import { clusterName, tellCluster, waitingNode } from './operator.js';
 import { watchProgress } from './progress.js';
 import { withCluster } from './session.js';
 import { count, isTerminal, itemCount } from './terminal.js';
@@ -116,7 +116,8 @@ function changeMembers(
     const topology = await topologyOf(cluster);
     const { members } = topology;
     const unknown = wanted.find(({ member }) => !isListed(topology, member));
-    if (unknown !== undefined && options.ifMember !== true) throw new Failure(`there is no node ${unknown.member}`);
+    if (unknown !== undefined && options.ifMember !== true)
+      throw new Failure(await whyUnlisted(cluster, unknown.member));
     const commands = wanted.filter(({ member }) => isListed(topology, member));
     if (commands.length === 0) return { where: clusterName(topology, options.seeds), outcome: 'already' };
     const warnings = await warningsOf(cluster, topology, commands);
@@ -144,6 +145,13 @@ function changeMembers(
     if (why !== undefined) throw new Failure([`the change was cancelled ${took}: ${why}`, ...dropped].join('; '));
     return { where: clusterName(after, options.seeds), outcome: [took, ...dropped].join('; ') };
   });
+}
+
+async function whyUnlisted(cluster: Henge, name: string): Promise<string> {
+  const node = await waitingNode(cluster, name);
+  if (node === undefined) return `there is no node ${name}`;
+  const why = node.obstacle === null ? '' : ` (${node.obstacle})`;
+  return `${name} is not a member yet, and waits to join${why}. It has no items: to withdraw it, stop it`;
 }
 
 /** Several commands are all of the kind `remove`. */

@@ -3,7 +3,14 @@
  * all of them.
  */
 import type { Henge, HengeError, Topology } from '../client/index.js';
-import type { OperatorCommand, QuotaCommand, RebalanceStatus, RegionCommand, TopologyView } from '../cluster/index.js';
+import type {
+  OperatorCommand,
+  QuotaCommand,
+  RebalanceStatus,
+  RegionCommand,
+  TopologyView,
+  WaitingNode,
+} from '../cluster/index.js';
 import type { Leaders } from '../ring/index.js';
 import { Failure } from './command.js';
 
@@ -47,6 +54,16 @@ export async function tellCluster<PeerResponse = RebalanceStatus>(
   throw new Failure(
     [...reasons.values()].join('; ') || 'No member of the cluster answers; henge status shows which ones are down.',
   );
+}
+
+/** The node of this name, if it waits to join. Such a node is in no topology. */
+export async function waitingNode(
+  cluster: Pick<Henge, 'topology' | 'operate'>,
+  name: string,
+): Promise<WaitingNode | undefined> {
+  // Without a response, or from an older release, nothing is known of such nodes.
+  const status = await tellCluster<Partial<RebalanceStatus>>(cluster, { kind: 'progress' }).catch(() => undefined);
+  return status?.waiting?.find((node) => node.name === name);
 }
 
 /** The preferred leaders. Nodes send them with the topology, but applications have no use for them. */

@@ -19,7 +19,7 @@ import {
   valueOption,
 } from './command.js';
 import { printWarnings } from './consent.js';
-import { UNKNOWN } from './operator.js';
+import { UNKNOWN, waitingNode } from './operator.js';
 import { assessCluster } from './report.js';
 import { withCluster } from './session.js';
 
@@ -95,12 +95,18 @@ async function ask(cluster: Henge, node: string, options: Options): Promise<Verd
     return (await tell(cluster, { node, action: 'ask' }, options, member !== undefined)).verdict as StopVerdict;
   } catch (error) {
     const { code, message } = error as HengeError;
-    if (member === undefined) throw new Failure(`There is no node ${node}.`);
+    if (member === undefined) return judgeOutsider(cluster, node);
     if (message === UNKNOWN) return judgeOldNode(cluster, node);
     if (code === 'REFUSED') throw error;
     if (member.state === 'away') return { mayStop: true, code: 'down', reason: 'it is down already' };
     return { mayStop: false, code: 'no-answer', reason: `${node} does not answer` };
   }
+}
+
+/** @throws Failure unless the node waits to join */
+async function judgeOutsider(cluster: Henge, node: string): Promise<Verdict> {
+  if ((await waitingNode(cluster, node)) === undefined) throw new Failure(`There is no node ${node}.`);
+  return { mayStop: true, code: 'not-a-member', reason: 'it is not a member' };
 }
 
 /** The node that is asked may be the one that holds the stop permit. */

@@ -3,6 +3,7 @@
  * control plane (control/), leadership by load (load/), and a worker's part (worker/).
  */
 export * from './beat.js';
+export type { WaitingNode } from './control/admission.js';
 export { MEMBERS_MAX, membersMaxFor } from './control/capacity.js';
 export { onlyLeavesOutDead } from './control/changes.js';
 export { CLOCK_OFF_MS } from './control/clock.js';
@@ -13,7 +14,6 @@ export { type Obstacle, obstacleToDemotion, obstacleToFactor, obstacleToSwaps } 
 export { LAPSE_SLACK_MS } from './control/member.js';
 export { ControlPlane } from './control/plane.js';
 export type { RebalanceStatus } from './control/progress.js';
-export { isTakingOver } from './control/relief.js';
 export { Silence } from './control/silence.js';
 export type { StopVerdict } from './control/stop-permit.js';
 export { announcedBytesIn, storableBytesOf, valueFeatureOf } from './control/value-room.js';

@@ -248,10 +248,14 @@ export const AliveRecord = z.object({
   unanswered: Names.exactOptional(),
   unheard: Names.exactOptional(),
   /**
-   * It wants to join, and has not opened connections to all present members (control/ways-out.ts). Lists those that it
+   * It wants to join, and not all present members have responded to its dials (control/ways-out.ts). Lists those that it
    * failed to dial; empty while the first dials run.
    */
   undialled: Names.exactOptional(),
+  /** The nodes that want to join and that it has dialled, and whether each has responded. */
+  applicants: z.record(z.string(), z.boolean()).readonly().exactOptional(),
+  /** By name: why the first few of its failed dials failed. */
+  dialFailures: z.record(z.string(), z.string()).readonly().exactOptional(),
   /** Some of its replicas are too far behind their leader to serve `nearest` reads. */
   isLagging: z.boolean().exactOptional(),
   /** Missing while no link in the cluster is slow and nobody is demoted. */

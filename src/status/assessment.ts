@@ -26,10 +26,10 @@ import {
 } from '../ring/index.js';
 import type { RefusedCommand } from '../store/index.js';
 import { FAILING_CALLS, FAILING_KINDS } from './failing-calls.js';
-import { UNWRITABLE } from './health.js';
+import type { Finding } from './health.js';
+import { type FindingStats, findingsIn, type NodeFinding, type NodeFindings } from './node-findings.js';
 import { type Overload, type OverloadFinding, overloadFindings, type Resource } from './overload.js';
 import { type ShareFinding, type ShareStats, shareFindings } from './protected-share.js';
-import { QUOTAS_IGNORED } from './quotas.js';
 import { refusalWarning } from './refused-commands.js';
 import type { RegionWarning } from './region-warnings.js';
 import type { Holdings, PeerFigures } from './reports.js';
@@ -42,6 +42,8 @@ const TAKEN_BACK_WITHIN_MS = 15_000;
 /** A partition of a large cluster cuts thousands of links. So many get a finding and a count of their own. */
 const LINKS_NAMED_MAX = 8;
 const REMOVAL_RISK = 'Removing it loses the items of which it has the last copy.';
+/** A node's warnings that become findings of the cluster with other codes than `node-warning`. */
+const WITH_OWN_FINDING: readonly NodeFinding['code'][] = ['registry-unwritable', 'quotas-ignored', ...FAILING_KINDS];
 
 interface Member {
   readonly name: string;
@@ -60,12 +62,15 @@ export interface AssessedTopology extends RedundancySource {
 }
 
 /** The parts of a node's STATS that count here. */
-export interface MemberStats extends Partial<Holdings>, Partial<PeerFigures>, ShareStats, ValueLimitStats {
+export interface MemberStats
+  extends Partial<Holdings>,
+    Partial<PeerFigures>,
+    FindingStats,
+    ShareStats,
+    ValueLimitStats {
   readonly isCoordinator?: boolean;
   readonly epoch?: number;
   readonly uptimeMs?: number;
-  readonly reasons?: readonly string[];
-  readonly warnings?: readonly string[];
   readonly unreachable?: readonly string[];
   readonly items?: number;
   readonly memory?: MemoryKinds;
@@ -151,7 +156,7 @@ export interface Assessment extends Redundancy {
 }
 
 /** A member with its response. */
-interface Node extends Member {
+interface Node extends Member, NodeFindings {
   readonly stats: MemberStats | undefined;
   readonly whySilent: string | undefined;
 }
@@ -164,7 +169,8 @@ export function assess(
   const nodes = withoutBypass(topology).members.map((member): Node => {
     const response = responses.get(member.name);
     const isSilent = typeof response !== 'object';
-    return { ...member, stats: isSilent ? undefined : response, whySilent: isSilent ? response : undefined };
+    const stats = isSilent ? undefined : response;
+    return { ...member, ...findingsIn(stats), stats, whySilent: isSilent ? response : undefined };
   });
   const observed = observe(nodes, topology.epoch);
   const redundancy = redundancyOf(topology, observed);
@@ -286,23 +292,26 @@ function linkFindings({ named, unnamed, slots: slotsInAll }: Links, mayStop: boo
   return unnamed === 0 ? findings : [...findings, { level: 'problem', code: 'cut-link', nodes: [], text }];
 }
 
-/** Whether a reason not to serve is a step of a planned change. Every release begins these texts with the same word. */
-function isPlanned(reason: string, { stats, state, isJoining, isResting }: Node): boolean {
-  if (/^(joining|returning|draining):/.test(reason)) return true;
+/** Whether a reason not to serve is a step of a planned change. */
+function isPlanned({ code }: NodeFinding, { stats, state, isJoining, isResting }: Node): boolean {
+  if (code === 'joining' || code === 'returning' || code === 'draining') return true;
   // A node's health follows the topology half a second late, and a small join takes less. A drained node says this too.
-  if (reason.startsWith('not a member yet:')) return isJoining === true || state === 'drain' || (stats?.slots ?? 0) > 0;
-  if (reason.startsWith('away:') && (state !== 'away' || isResting === true)) return true;
-  return /^(away:|starting)/.test(reason) && isNew(stats, TAKEN_BACK_WITHIN_MS);
+  if (code === 'not-a-member') return isJoining === true || state === 'drain' || (stats?.slots ?? 0) > 0;
+  if (code === 'away' && (state !== 'away' || isResting === true)) return true;
+  return (code === 'away' || code === 'starting') && isNew(stats, TAKEN_BACK_WITHIN_MS);
 }
 
-const faultsOf = (node: Node): string[] => (node.stats?.reasons ?? []).filter((reason) => !isPlanned(reason, node));
+const faultsOf = (node: Node): NodeFinding[] => node.reasons.filter((reason) => !isPlanned(reason, node));
+
+const warningOf = ({ warnings }: Node, meant: Finding['code']): NodeFinding | undefined =>
+  warnings.find(({ code }) => code === meant);
 
 function conditionOf(node: Node): string {
   const { stats, state, isJoining } = node;
   if (stats === undefined) return state === 'away' ? state : 'unreachable';
   if (faultsOf(node).length > 0) return state === 'away' ? state : 'not serving';
-  const says = (word: string): boolean => stats.reasons?.some((reason) => reason.startsWith(word)) === true;
-  if (says('draining:') && state !== 'drain') return 'stopping';
+  const says = (meant: Finding['code']): boolean => node.reasons.some(({ code }) => code === meant);
+  if (says('draining') && state !== 'drain') return 'stopping';
   if (says('starting')) return 'starting';
   if (state !== 'in') return state;
   if (isJoining === true) return 'joining';
@@ -322,22 +331,18 @@ function nodeFindings(node: Node, isSilent: boolean): ClusterFinding[] {
         : 'Is it running, and does --advertise give an address that this machine and the other nodes reach?';
     return [{ level: 'problem', code: 'no-answer', nodes, text, ...(whySilent && { cause: whySilent }), remedy }];
   }
-  const hasOwnFinding = (warning: string): boolean =>
-    warning.startsWith(UNWRITABLE) ||
-    warning.startsWith(QUOTAS_IGNORED) ||
-    FAILING_KINDS.some((kind) => FAILING_CALLS[kind].text === warning);
-  const others = (stats.warnings ?? []).filter((warning) => !hasOwnFinding(warning));
+  const others = node.warnings.filter(({ code }) => !WITH_OWN_FINDING.includes(code));
   return [
     ...faultsOf(node).map(
-      (reason): ClusterFinding => ({
+      ({ text }): ClusterFinding => ({
         level: 'problem',
         code: 'not-serving',
         nodes,
-        text: `${name} does not serve: ${reason}`,
+        text: `${name} does not serve: ${text}`,
       }),
     ),
     ...others.map(
-      (text): ClusterFinding => ({ level: 'warning', code: 'node-warning', nodes, text: `${name}: ${text}` }),
+      ({ text }): ClusterFinding => ({ level: 'warning', code: 'node-warning', nodes, text: `${name}: ${text}` }),
     ),
   ];
 }
@@ -347,7 +352,7 @@ function failingFindings(nodes: readonly Node[], { copiesMin }: Redundancy, rf: 
   const kinds = FAILING_KINDS.filter((kind) => kind !== 'too-few-copies' || copiesMin < rf);
   return kinds.flatMap((kind): ClusterFinding[] => {
     const { text, remedy } = FAILING_CALLS[kind];
-    const names = nodes.filter(({ stats }) => stats?.warnings?.includes(text)).map(({ name }) => name);
+    const names = nodes.filter((node) => warningOf(node, kind)).map(({ name }) => name);
     if (names.length === 0) return [];
     return [{ level: 'problem', code: 'calls-failing', nodes: names, text: `${names.join(', ')}: ${text}`, remedy }];
   });
@@ -362,9 +367,9 @@ function refusalFindings(nodes: readonly Node[]): ClusterFinding[] {
 
 /** Every newer node has the same warning. */
 function quotaFindings(nodes: readonly Node[]): ClusterFinding[] {
-  const text = nodes.flatMap(({ stats }) => stats?.warnings ?? []).find((one) => one.startsWith(QUOTAS_IGNORED));
-  if (text === undefined) return [];
-  const names = text.slice(QUOTAS_IGNORED.length + ': '.length).split(', ');
+  const [warning] = nodes.flatMap((node) => warningOf(node, 'quotas-ignored') ?? []);
+  if (warning === undefined) return [];
+  const { text, nodes: names = [] } = warning;
   return [{ level: 'warning', code: 'quotas-ignored', nodes: names, text, remedy: 'Upgrade them.' }];
 }
 
@@ -386,12 +391,10 @@ function hiddenFindings({ name, stats: { hiddenSlots = 0 } = {} }: Node): Cluste
 }
 
 function registryFindings(nodes: readonly Node[]): ClusterFinding[] {
-  const warningOf = ({ stats }: Node): string | undefined =>
-    stats?.warnings?.find((text) => text.startsWith(UNWRITABLE));
-  const refused = nodes.filter(warningOf);
+  const refused = nodes.filter((node) => warningOf(node, 'registry-unwritable'));
   if (refused[0] === undefined) return [];
   const names = refused.map(({ name }) => name);
-  const text = `${names.join(', ')}: ${warningOf(refused[0])}`;
+  const text = `${names.join(', ')}: ${warningOf(refused[0], 'registry-unwritable')?.text}`;
   const remedy = "Check the registry's free space and the nodes' rights there. Stop no node until then.";
   return [{ level: 'problem', code: 'registry-unwritable', nodes: names, text, remedy }];
 }

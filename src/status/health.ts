@@ -88,6 +88,8 @@ export interface Finding {
   readonly code: ReasonCode | WarningCode | FailingKind;
   /** For an operator: what is wrong, and what follows from it. */
   readonly text: string;
+  /** The other nodes that it is about, for a finding that the cluster shows under their names. */
+  readonly nodes?: readonly string[];
 }
 
 export interface HealthReport {
@@ -124,7 +126,10 @@ type Rules = Readonly<
 const isPassedOver = ({ self, slotsLed }: NodeFacts, state: TopologyMember['state']): boolean =>
   self !== undefined && standingOf(self) === state && slotsLed === 0;
 
-/** In the order in which an operator should read them. Texts follow `not serving: ` in the log. */
+/**
+ * In the order in which an operator should read them. Texts follow `not serving: ` in the log.
+ * Commands of releases up to 0.6.0 recognise some by their first words (node-findings.ts).
+ */
 const REASONS = {
   draining: ['draining: the node is about to stop', ({ isDraining }) => isDraining],
   'no-worker': ['no worker answers: requests to this node hang or are refused', ({ isAnswering }) => !isAnswering],
@@ -172,7 +177,7 @@ const REASONS = {
   ],
 } satisfies Rules;
 
-/** Every release begins the warning with these words. */
+/** Commands of releases up to 0.6.0 recognise the warning by these words. */
 export const UNWRITABLE = 'the registry refuses writes, so failover and restarts cannot work';
 
 const WARNINGS = {
@@ -247,6 +252,7 @@ export function examine(facts: NodeFacts): HealthReport {
       .map(([code, [text]]) => ({
         code: code as Finding['code'],
         text: typeof text === 'string' ? text : text(facts),
+        ...(code === 'quotas-ignored' && { nodes: facts.quotas?.ignoredBy ?? [] }),
       }));
   const failing = (facts.failing ?? []).map((code) => ({ code, text: FAILING_CALLS[code].text }));
   const { isCoordinator, losses, overload, peers, files: { usersFingerprint } = {} } = facts;

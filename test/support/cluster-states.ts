@@ -1,5 +1,5 @@
 /** States of a cluster for tests of the coordinator's decisions. Each letter is a node, and the epoch is 5. */
-import { type ClusterInput, type ClusterState, decode, NO_DEMOTIONS } from '../../src/cluster/control/cluster-state.js';
+import { type ClusterInput, decode, NO_DEMOTIONS, type PresentState } from '../../src/cluster/control/cluster-state.js';
 import { decide } from '../../src/cluster/control/coordinator.js';
 import type { Liveness } from '../../src/cluster/control/deaths.js';
 import type { Fitness } from '../../src/cluster/control/failure.js';
@@ -24,7 +24,7 @@ export const recordOf = (name: string, more: Partial<MemberRecord> = {}): Member
 const TABLE = publishTable(listOf('abcde'), { slots: 64 });
 
 /** Decodes an epoch of a cluster with two copies, for which nobody has asked for anything. */
-export const decoded = (current: EpochRecord, input: Partial<ClusterInput> = {}): ClusterState =>
+export const decoded = (current: EpochRecord, input: Partial<ClusterInput> = {}): PresentState =>
   decode({
     topology: { current, table: TABLE },
     records: new Map(),
@@ -73,7 +73,7 @@ export interface Situation extends Partial<Omit<ClusterInput, 'records'>> {
   readonly liveness?: Partial<Liveness>;
 }
 
-export function stateOf(situation: Situation): ClusterState {
+export function stateOf(situation: Situation): PresentState {
   const { base = 'abc', next, nonMembers = '', dead = '', reports = {}, records = {} } = situation;
   const current = EpochRecord.parse({ epoch: 5, base: listOf(base), next: next && listOf(next), ...situation.epoch });
   const names = [...new Set(base + (next ?? '') + nonMembers)];

@@ -142,8 +142,8 @@ export class ControlWorld implements ControlledWorld {
     this.schedule.after(result === 'silent' ? timeoutMs : DELAY_MS, () => done(result));
   }
 
-  connects(from: string, member: MemberRecord, timeoutMs: number, done: (isOpen: boolean) => void): void {
-    this.probe(from, member, timeoutMs, (result) => done(typeof result === 'object'));
+  dial(from: string, member: MemberRecord, timeoutMs: number, done: (whyFailed: string | undefined) => void): void {
+    this.probe(from, member, timeoutMs, (result) => done(typeof result === 'object' ? undefined : result));
   }
 
   violation(text: string): void {

@@ -4,7 +4,7 @@
  * behind a full link catches up only while writers are slowed for it.
  */
 import assert from 'node:assert';
-import { type ClusterState, isAmong, isAway } from '../../src/cluster/control/cluster-state.js';
+import { isAmong, isAway, type PresentState } from '../../src/cluster/control/cluster-state.js';
 import { decide } from '../../src/cluster/control/coordinator.js';
 import { Demotions } from '../../src/cluster/control/demotion.js';
 import type { ProbeRound } from '../../src/cluster/control/failure.js';
@@ -43,7 +43,7 @@ export class ModelCluster {
   readonly nodes = new Map<string, Node>();
   readonly demotions = new Demotions();
   readonly log: string[] = [];
-  state: ClusterState;
+  state: PresentState;
   readonly #records = new Map<string, MemberRecord>();
   readonly #awaySinceMs = new Map<string, number>();
   #current: EpochRecord;
@@ -168,7 +168,7 @@ export class ModelCluster {
     );
   }
 
-  #decode(alive: ReadonlyMap<string, AliveRecord>): ClusterState {
+  #decode(alive: ReadonlyMap<string, AliveRecord>): PresentState {
     const examined: ProbeRound['examined'] = new Map(
       [...this.nodes.keys()].map((name) => [name, { fitness: alive.has(name) ? 'fit' : 'refused', rounds: 1 }]),
     );

@@ -1,7 +1,7 @@
 /**
  * The transitions into and out of a bypass (docs/internals/replication.md, rule 30). Pure.
  *
- *   in ◀─▶ bypassed ─▶ gone
+ *   in ◀─▶ bypassed ─▶ given-up
  *
  * A bypass that is no longer desired lasts until its member has the writes that the stand-ins acknowledged. If a change
  * waits for that, writers are slowed. They need not be for its own drain: its stand-ins are filled, and replace it. A
@@ -11,12 +11,20 @@
 import { isCongested } from '../health/judgement.js';
 import { isBlocked } from './blockers.js';
 import { isDemotionDue, needsAllMembers } from './changes.js';
-import { type Change, type ClusterState, isAmong, type MemberState, membersAfter } from './cluster-state.js';
+import {
+  type Change,
+  isAmong,
+  type MemberState,
+  membersAfter,
+  type NextState,
+  type PresentState,
+  unchanged,
+} from './cluster-state.js';
 
 /** `after` has the other transitions of the next epoch, and no bypass. */
-export function advanceBypasses(state: ClusterState, after: ClusterState): ClusterState {
+export function advanceBypasses(state: PresentState, after: NextState): NextState {
   if (isBlocked('keepBypass', state) || isBlocked('keepBypass', after)) return after;
-  if (isBlocked('changeBypass', state)) return state;
+  if (isBlocked('changeBypass', state)) return unchanged(state);
 
   const desired = desiredBypasses(state);
   const bypassed = state.members.filter((member) =>
@@ -24,7 +32,7 @@ export function advanceBypasses(state: ClusterState, after: ClusterState): Clust
       ? desired.includes(member) || !hasAllWrites(member)
       : desired.includes(member) && !isBlocked('beginBypass', state),
   );
-  const withStanding = (some: readonly MemberState[], standing: MemberState['standing']): ClusterState => ({
+  const withStanding = (some: readonly MemberState[], standing: MemberState['standing']): NextState => ({
     ...after,
     members: after.members.map((member) => (isAmong(some, member.name) ? { ...member, standing } : member)),
   });
@@ -32,14 +40,14 @@ export function advanceBypasses(state: ClusterState, after: ClusterState): Clust
   if (leaving.length > 0) {
     const areFilled = state.isFilling && state.members.every((one) => bypassed.includes(one) || hasAllWrites(one));
     // The change that takes them off the list needs all others in their places.
-    return areFilled ? withStanding(leaving, 'gone') : { ...withStanding(bypassed, 'bypassed'), isFilling: true };
+    return areFilled ? withStanding(leaving, 'given-up') : { ...withStanding(bypassed, 'bypassed'), isFilling: true };
   }
   // A change whose need comes and goes must not make an epoch each time.
   const isBypassEnding = bypassed.some((one) => needsAllMembers(state) || (state.isBypassEnding && !hasAllWrites(one)));
   return { ...withStanding(bypassed, 'bypassed'), isBypassEnding };
 }
 
-function desiredBypasses(state: ClusterState): readonly MemberState[] {
+function desiredBypasses(state: PresentState): readonly MemberState[] {
   const { change, demotions, members } = state;
   if (change !== undefined) return stalledLeavers(change, state);
   if (isDemotionDue(state)) return [];
@@ -50,7 +58,7 @@ function desiredBypasses(state: ClusterState): readonly MemberState[] {
 }
 
 /** Draining members that have handed over all their slots, and whose backlog keeps the change from ending. */
-function stalledLeavers(change: Change, state: ClusterState): readonly MemberState[] {
+function stalledLeavers(change: Change, state: PresentState): readonly MemberState[] {
   const next = membersAfter(change, state.placement);
   const staying = state.members.filter(({ name, isJoining }) => !isJoining && isAmong(next, name));
   if (change.phase !== 'running' || staying.length < state.rf) return [];

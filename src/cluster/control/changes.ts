@@ -21,7 +21,9 @@ import {
   isAmong,
   isAway,
   membersAfter,
+  type NextState,
   type Placement,
+  type PresentState,
   presenceOf,
 } from './cluster-state.js';
 import { isDemotedByReturn } from './conditions.js';
@@ -42,7 +44,7 @@ interface Progress {
 }
 
 /** Begins, advances or ends a change. `state` has the members' standings in the next epoch. */
-export function advanceChange(before: ClusterState, state: ClusterState): ClusterState {
+export function advanceChange(before: PresentState, state: NextState): NextState {
   const { change } = state;
   if (change === undefined) {
     const goal = pendingChanges(state).find(({ blocker }) => blocker === undefined)?.goal;
@@ -111,10 +113,10 @@ function demotionStep(demoted: readonly string[], state: ClusterState, { isDone,
 /** The change shrinks if a joining node is lost. It rolls back if its members are desired as they were before it. */
 function membersStep(next: readonly BaseMember[], state: ClusterState, { isDone }: Progress): Step {
   const { placement, members, gone } = state;
-  const lost = members.filter((member) => member.isJoining && (isAway(member) || member.standing === 'gone'));
+  const lost = members.filter((member) => member.isJoining && (isAway(member) || member.standing === 'given-up'));
   const left = next.filter(({ name }) => !isAmong(lost, name));
   // The leaving members have the only copies, and nobody is left to hand slots back.
-  if (!members.some(({ name, standing }) => standing !== 'gone' && isAmong(left, name))) return 'discard';
+  if (!members.some(({ name, standing }) => standing !== 'given-up' && isAmong(left, name))) return 'discard';
   if (isDone) return 'commit';
   if (lost.length > 0) {
     return areSameMembers(left, placement.base) ? 'discard' : { kind: 'members', members: left };
@@ -141,7 +143,9 @@ function swapStep(state: ClusterState, { isDone }: Progress): Step {
 function underWay(goal: Goal, { placement, members, rf }: ClusterState): Change {
   const next = membersAfter(goal, placement);
   const hasQuorums = rf > 1 || goal.kind === 'factor';
-  const isShort = members.some(({ name, standing }) => standing !== 'in' && standing !== 'gone' && isAmong(next, name));
+  const isShort = members.some(
+    ({ name, standing }) => standing !== 'in' && standing !== 'given-up' && isAmong(next, name),
+  );
   return { ...goal, phase: hasQuorums && isShort ? 'suspended' : 'running' };
 }
 

@@ -35,7 +35,7 @@ const PRESENCE = {
   /** It is slow, and stand-ins acknowledge writes beside it. */
   bypassed: 'returning',
   /** The epoch that is being decided gives it up. */
-  gone: 'gone',
+  'given-up': 'gone',
 } as const;
 
 export type Standing = keyof typeof PRESENCE;
@@ -113,7 +113,20 @@ export interface ClusterState extends ClusterInput {
   readonly isBypassEnding: boolean;
 }
 
-export function decode(input: ClusterInput): ClusterState {
+/** The state that the records describe. */
+export interface PresentState extends ClusterState {
+  readonly when: 'present';
+}
+
+/** The state of the epoch that is being decided. Its reports are still those of the present one. */
+export interface NextState extends ClusterState {
+  readonly when: 'next';
+}
+
+/** The next state, if nothing changes. */
+export const unchanged = (state: PresentState): NextState => ({ ...state, when: 'next' });
+
+export function decode(input: ClusterInput): PresentState {
   const { current } = input.topology;
   const { epoch, base, leaders, demoted, sizeMax, rf, gone, isFilling, isBypassEnding = false } = current;
   const allDemoted = demotedIn(current);
@@ -135,7 +148,8 @@ export function decode(input: ClusterInput): ClusterState {
     };
   });
   const placement = { base, leaders, demoted, rf, ...(sizeMax && { sizeMax }) };
-  return { ...input, epoch, placement, change: changeOf(current), members, gone, isFilling, isBypassEnding };
+  const change = changeOf(current);
+  return { ...input, when: 'present', epoch, placement, change, members, gone, isFilling, isBypassEnding };
 }
 
 function standingOf(name: string, report: AliveRecord | undefined, current: EpochRecord): Standing {
@@ -160,7 +174,7 @@ export function changeOf(current: EpochRecord): Change | undefined {
 }
 
 /** The record of a state, under the number of the epoch from which it was decoded. */
-export function encode(state: ClusterState): EpochRecord {
+export function encode(state: NextState): EpochRecord {
   const { topology, placement, change, members } = state;
   const next = change && [...membersAfter(change, placement)];
   const listed = namesOf(listedIn({ base: placement.base, next }));

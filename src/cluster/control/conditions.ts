@@ -7,7 +7,7 @@ import { isHot, type Load, lacksMemory, wouldOverload } from '../health/headroom
 import { isCongested } from '../health/judgement.js';
 import { hasSlowLink } from '../health/vitals.js';
 import type { AliveRecord } from '../records.js';
-import { newcomers } from './admission.js';
+import { isAnyUndialled, newcomers } from './admission.js';
 import {
   type ClusterState,
   hasNewArena,
@@ -63,7 +63,8 @@ export const CONDITIONS = {
   probation: standing('probation'),
   'clock-skew': standing('clock-skew'),
   bypassed: standing('bypassed'),
-  'given-up': standing('gone'),
+  'given-up': standing('given-up'),
+  /** Earlier epochs gave them up, and the list still has them. */
   gone: ({ gone }) => gone,
   demoted: members(({ isDemoted }) => isDemoted),
   draining: members(isDraining),
@@ -97,8 +98,8 @@ export const CONDITIONS = {
   change: ({ change }) => change !== undefined,
   'data-moving': ({ change }) => change?.kind === 'members' || change?.kind === 'factor',
   paused: ({ isPaused }) => isPaused,
-  /** Newcomers wait for nodes that are starting, because every change costs every member two epochs. */
-  gathering: (state) => state.isGathering && newcomers(state).length > 0,
+  /** Newcomers wait for nodes that start or are being dialled, because every change costs every member two epochs. */
+  gathering: (state) => (state.isGathering && newcomers(state).length > 0) || isAnyUndialled(state),
   'nobody-stays': members((_, state) => countStaying(state) === 0),
   alone: (state) => state.members.length === 1,
 

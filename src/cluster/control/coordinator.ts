@@ -9,7 +9,7 @@
 import type { EpochRecord, MemberRecord } from '../records.js';
 import { advanceBypasses } from './bypasses.js';
 import { advanceChange } from './changes.js';
-import { type ClusterState, encode, hasNewArena, presenceOf } from './cluster-state.js';
+import { type ClusterState, encode, hasNewArena, type PresentState, presenceOf } from './cluster-state.js';
 import { arrivingNodes, detectDeaths, type Liveness } from './deaths.js';
 import { ROUND_FRESH_MS } from './failure.js';
 import { advanceMembers } from './transitions.js';
@@ -21,7 +21,7 @@ export type Decision =
   /** The member has another arena than its record says. The topology depends on the record, so it is updated. */
   | { readonly kind: 'renew'; readonly member: MemberRecord };
 
-export function decide(decoded: ClusterState, liveness: Liveness): Decision {
+export function decide(decoded: PresentState, liveness: Liveness): Decision {
   const isFresh = decoded.round !== undefined && liveness.nowMs - decoded.round.finishedAtMs < ROUND_FRESH_MS;
   const state = isFresh ? decoded : { ...decoded, round: undefined };
   const detected = detectDeaths(state, liveness);

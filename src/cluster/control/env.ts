@@ -57,8 +57,8 @@ export interface ControlEnv {
 
   /** Asks a worker of the member's node, over its data port. Each round trip has `timeoutMs`. */
   probe(member: MemberRecord, timeoutMs: number, done: (result: ProbeResult) => void): void;
-  /** Opens a connection to the member's data port, and closes it without sending anything. */
-  connects(member: MemberRecord, timeoutMs: number, done: (isOpen: boolean) => void): void;
+  /** Exchanges requests with a node that need not know this one. `done` gets the reason if that fails. */
+  dial(node: MemberRecord, timeoutMs: number, done: (whyFailed: string | undefined) => void): void;
   /** For operators: why the last probe of this member counted as silence, if it did not time out. */
   whySilent?(name: string): string | undefined;
   /** A number that grows while at least one worker of this node runs its data plane. */

@@ -66,44 +66,62 @@ export function obstacleToStop(member: MemberState, state: ClusterState): StopOb
 /** The reason why `henge rf` is refused; undefined if it is not. */
 export function obstacleToFactor(state: ClusterState, rf: number): string | undefined {
   const blocker = blockerOf('requestFactor', state, { rf });
-  return blocker && remedyOf(blocker, state, rf);
+  return blocker && REMEDIES[blocker.condition](blocker.nodes, state, rf);
 }
 
-/** Names a blocker of a change, and what removes it. Undefined: it passes at once. `rf` is the factor in question. */
-export function remedyOf({ condition, nodes }: Blocker, state: ClusterState, rf: number): string | undefined {
-  const names = nodes.join(', ');
-  switch (condition) {
-    case 'away':
-      return `${names} must be back and in sync first, or be removed: see henge status`;
-    case 'no-lease':
-      return `${names} must be back in the registry first, and has no lease: see henge status`;
-    case 'catching-up':
-    case 'probation':
-      return `${names} must be back and in sync first, and is catching up`;
-    case 'clock-skew':
-      return skewText(nodes);
-    case 'bypassed':
-      return state.isFilling
-        ? `${names} is bypassed, and other nodes are getting its copies`
-        : `${names} is bypassed, and must catch up first: check its network, or drain it`;
-    case 'demoted':
-      return `${names} is demoted, and must lead again first: see henge promote`;
-    case 'nobody-stays':
-      return `no other member could take the items of ${names}: add a node, or use henge drain --cancel`;
-    case 'few-members':
-      return `${rf} copies need ${rf} members, and the cluster has ${countStaying(state)}: add nodes first`;
-    case 'fixed-factor':
-      return `an older release cannot change the replication factor: upgrade ${names}`;
-    case 'narrow-arena':
-      return (
-        `the arena of ${names} is from an older release, and has no room for ${rf} copies of a slot: ` +
-        'a graceful restart migrates it, and needs more --memory if it is full'
-      );
-    case 'data-moving':
-      return 'another change is under way: wait for its end, or use henge rebalance cancel';
-    default:
-      return undefined;
-  }
+/** The actions whose blockers `status` shows. */
+export type ChangeAction = 'beginDemotion' | 'beginMembers' | 'beginFactor' | 'beginSwap' | 'endChange' | 'planDrain';
+
+/** Every change passes through these, so they are no news. A command that one of them refuses would need a remedy. */
+const PASSING = [
+  'old-epoch',
+  'change',
+  'gone',
+  'gathering',
+  'other-probation',
+  'no-swaps',
+  'handing-over',
+  'lacks-copies',
+] as const;
+
+type Passing = (typeof PASSING)[number];
+type Lasting = Exclude<Blocker<ChangeAction>['condition'], Passing> | Blocker<'requestFactor'>['condition'];
+
+const isPassing = (condition: string): condition is Passing => PASSING.includes(condition as Passing);
+const catchingUp = (nodes: readonly string[]): string =>
+  `${nodes.join(', ')} must be back and in sync first, and is catching up`;
+
+/** Each names a blocker, and what removes it. `rf` is the factor in question. */
+const REMEDIES: Record<Lasting, (nodes: readonly string[], state: ClusterState, rf: number) => string> = {
+  away: (nodes) => `${nodes.join(', ')} must be back and in sync first, or be removed: see henge status`,
+  'no-lease': (nodes) => `${nodes.join(', ')} must be back in the registry first, and has no lease: see henge status`,
+  'given-up': (nodes) => `${nodes.join(', ')} is being given up: wait for the next epoch`,
+  'catching-up': catchingUp,
+  probation: catchingUp,
+  'clock-skew': (nodes) => skewText(nodes),
+  bypassed: (nodes, { isFilling }) =>
+    isFilling
+      ? `${nodes.join(', ')} is bypassed, and other nodes are getting its copies`
+      : `${nodes.join(', ')} is bypassed, and must catch up first: check its network, or drain it`,
+  demoted: (nodes) => `${nodes.join(', ')} is demoted, and must lead again first: see henge promote`,
+  'nobody-stays': (nodes) =>
+    `no other member could take the items of ${nodes.join(', ')}: add a node, or use henge drain --cancel`,
+  'few-members': (_, state, rf) =>
+    `${rf} copies need ${rf} members, and the cluster has ${countStaying(state)}: add nodes first`,
+  'fixed-factor': (nodes) => `an older release cannot change the replication factor: upgrade ${nodes.join(', ')}`,
+  'narrow-arena': (nodes, _, rf) =>
+    `the arena of ${nodes.join(', ')} is from an older release, and has no room for ${rf} copies of a slot: ` +
+    'a graceful restart migrates it, and needs more --memory if it is full',
+  'data-moving': () => 'another change is under way: wait for its end, or use henge rebalance cancel',
+};
+
+/** Names a blocker of a change, and what removes it. Undefined: it passes by itself. */
+export function remedyOf(
+  { condition, nodes }: Blocker<ChangeAction>,
+  state: ClusterState,
+  rf: number,
+): string | undefined {
+  return isPassing(condition) ? undefined : REMEDIES[condition](nodes, state, rf);
 }
 
 const skewText = (nodes: readonly string[]): string => `the clock of ${nodes.join(', ')} is far off: set it right`;

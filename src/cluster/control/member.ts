@@ -22,6 +22,7 @@ import { isClockOff } from './clock.js';
 import { AUTO_DEMOTION, DEMOTION } from './conditions.js';
 import type { ControlEnv, ControlLease } from './env.js';
 import { Silence } from './silence.js';
+import { ADMISSION, type DialReport } from './ways-out.js';
 
 /** Pause after a request that the registry refused or did not respond to. */
 const RETRY_MS = 500;
@@ -51,7 +52,7 @@ export interface MemberOptions {
   readonly suspectAfterMs?: number | undefined;
   readonly cluster?: string;
   readonly hasReplicas: () => boolean;
-  readonly undialled: () => AliveRecord['undialled'];
+  readonly dials: () => DialReport;
   /** Whether this node is a member. Members refuse a stranger's probes, so it would take all of them for dead. */
   readonly mayCoordinate: () => boolean;
   /** This node's lease has begun, or was lost. In both cases other leases may have changed unnoticed. */
@@ -210,7 +211,6 @@ export class Member {
     const isClockOff = hasReplicas() && this.isClockOff;
     const suspicions = { rebuttals: this.#rebuttals, ...(this.#suspects.length > 0 && { suspects: this.#suspects }) };
     const demotions = this.options.demotesSlowNodes === false ? [DEMOTION] : [DEMOTION, AUTO_DEMOTION];
-    const undialled = this.options.undialled();
     const { suspectAfterMs, isFencing } = this.options;
     return {
       name,
@@ -222,12 +222,12 @@ export class Member {
       ...holdings,
       ...suspicions,
       ...(suspectAfterMs !== undefined && !isFencing && { suspectAfterMs }),
-      ...(undialled && { undialled }),
+      ...this.options.dials(),
       isResting: this.#isResting,
       ...(this.#stopClaim !== undefined && { stopClaim: this.#stopClaim }),
       isStarting: false,
       isClockOff,
-      features: ['swaps', 'regions', ...demotions, ...(this.options.features ?? [])],
+      features: ['swaps', 'regions', ADMISSION, ...demotions, ...(this.options.features ?? [])],
       ...(this.isBusy && { isBusy: true }),
       ...(this.vitals && { vitals: this.vitals }),
     };

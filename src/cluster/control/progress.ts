@@ -9,6 +9,7 @@
  */
 import { type AliveRecord, type BaseMember, baseOf, type MemberRecord, type TopologyView } from '../records.js';
 import { changingSlots } from '../replica-sets.js';
+import type { WaitingNode } from './admission.js';
 import type { ClusterState } from './cluster-state.js';
 import { type ChangeBlocker, changeBlocker, queuedChanges, whyFactorWaits } from './waits.js';
 
@@ -55,6 +56,8 @@ export interface RebalanceStatus {
   readonly blocker: ChangeBlocker | null;
   /** The desired changes that have not begun, in words. */
   readonly queued: readonly string[];
+  /** The nodes that want to join, and are not part of the change under way. Missing in older releases. */
+  readonly waiting: readonly WaitingNode[];
   /** Limit of each node; 0: no limit; null: the limit in the node's own configuration. */
   readonly bytesPerSecond: number | null;
   readonly joining: readonly string[];
@@ -111,7 +114,7 @@ export class ChangeProgress {
     this.#start = { change, snapshot: { ...snapshot, alive: new Map(snapshot.alive) }, amounts: undefined };
   }
 
-  status(snapshot: Snapshot, state?: ClusterState): RebalanceStatus {
+  status(snapshot: Snapshot, state?: ClusterState, waiting: readonly WaitingNode[] = []): RebalanceStatus {
     const { view, alive, nowMs } = snapshot;
     const isMoving = view.next !== undefined;
     const isPaused = view.rebalance?.isPaused === true;
@@ -142,6 +145,7 @@ export class ChangeProgress {
       rfWaitsFor: (state && whyFactorWaits(state)) ?? null,
       blocker: (state && changeBlocker(state)) ?? null,
       queued: state ? queuedChanges(state) : [],
+      waiting,
       bytesPerSecond: view.rebalance?.bytesPerSecond ?? null,
       ...membersChanging(view),
       nodes,

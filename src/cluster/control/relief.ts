@@ -37,5 +37,5 @@ function awaitedBy(self: string, { epoch, members }: TopologyView, alive: Alive)
 }
 
 /** Slots that are being taken over count as possible losses, and keep a node from being in sync. */
-export const isTakingOver = (record: AliveRecord | undefined, epoch: number): boolean =>
+const isTakingOver = (record: AliveRecord | undefined, epoch: number): boolean =>
   record !== undefined && (record.epoch < epoch || (record.possibleLossSlots > 0 && record.syncedEpoch < epoch));

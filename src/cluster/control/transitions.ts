@@ -2,12 +2,12 @@
  * The members' standings in the next epoch, but for bypasses (bypasses.ts). Pure.
  *
  *   in ─▶ down, resting ─▶ catching-up ─▶ probation ─▶ in ◀─▶ clock-skew
- *               └─▶ gone
+ *               └─▶ given-up
  *
  * A member that announces its stop rests at once. Others take over its slots, and ask it for the items that they lack
  * while it still lives. A member that restarts empty catches up like one that was away.
  *
- * A member is gone after its grace period, or when an operator removes it: the next members in its replica sets take
+ * A member is given up after its grace period, or when an operator removes it: the next members in its replica sets take
  * its place. While acknowledged writes may be missing, the coordinator waits for as long as the rejoin window, because
  * that member may have the only copy. With one copy of everything the rules are the same.
  */
@@ -20,12 +20,15 @@ import {
   isAway,
   isReturning,
   type MemberState,
+  type NextState,
+  type PresentState,
   type Standing,
+  unchanged,
 } from './cluster-state.js';
 import { hasPossibleLoss } from './conditions.js';
 import type { Liveness } from './deaths.js';
 
-export function advanceMembers(state: ClusterState, liveness: Liveness, dead: readonly string[]): ClusterState {
+export function advanceMembers(state: PresentState, liveness: Liveness, dead: readonly string[]): NextState {
   const stopping = stoppingMembers(state, dead);
   const standingOf = (member: MemberState): Standing => {
     if (isAway(member)) return isBack(member, state, liveness) ? 'catching-up' : member.standing;
@@ -37,10 +40,10 @@ export function advanceMembers(state: ClusterState, liveness: Liveness, dead: re
   const mayGiveUp = !moved.every(isAway);
   const members = moved.map(
     (member): MemberState =>
-      mayGiveUp && isAway(member) && isGivenUp(member, state, liveness) ? { ...member, standing: 'gone' } : member,
+      mayGiveUp && isAway(member) && isGivenUp(member, state, liveness) ? { ...member, standing: 'given-up' } : member,
   );
   const isFilling = members.some((member) => isAway(member) && (state.isFilling || isOverdue(member, liveness)));
-  return { ...state, members, isFilling, isBypassEnding: false };
+  return { ...unchanged(state), members, isFilling, isBypassEnding: false };
 }
 
 /** Members that begin to rest. If all are about to stop, one of them stays in its place. */

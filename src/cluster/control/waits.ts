@@ -6,7 +6,7 @@ import { desiredMembers, newcomers } from './admission.js';
 import { type Blocker, blockerOf } from './blockers.js';
 import { isWithdrawn, type PendingChange, pendingChanges, stepTowardsDesired } from './changes.js';
 import { type ClusterState, type Goal, isAmong, namesOf } from './cluster-state.js';
-import { remedyOf } from './explanations.js';
+import { type ChangeAction, remedyOf } from './explanations.js';
 
 export interface ChangeBlocker {
   /** The condition, such as `away` or `few-members`. Stable, for scripts. */
@@ -20,7 +20,7 @@ export interface ChangeBlocker {
 /** The blocker of the change under way, or else of the first one that is desired. */
 export function changeBlocker(state: ClusterState): ChangeBlocker | undefined {
   const rf = stepTowardsDesired(state);
-  const explain = (subject: string, blocker: Blocker | undefined): ChangeBlocker | undefined => {
+  const explain = (subject: string, blocker: Blocker<ChangeAction> | undefined): ChangeBlocker | undefined => {
     const remedy = blocker && remedyOf(blocker, state, rf);
     return remedy ? { code: blocker.condition, nodes: blocker.nodes, text: `${subject}waits: ${remedy}` } : undefined;
   };
@@ -41,7 +41,7 @@ export function queuedChanges(state: ClusterState): readonly string[] {
     .filter((text) => !begun?.includes(text));
 }
 
-/** Only the coordinator probes newcomers. It warns of those that it does not reach. */
+/** Includes newcomers that are out of reach: `waiting` in the status says why they do not join. */
 const pendingOf = (state: ClusterState): readonly PendingChange[] =>
   pendingChanges(state, desiredMembers(state, newcomers(state)));
 
@@ -51,7 +51,7 @@ export function whyFactorWaits(state: ClusterState): string | undefined {
   return blocker && remedyOf(blocker, state, stepTowardsDesired(state));
 }
 
-function factorBlocker(state: ClusterState): Blocker | undefined {
+function factorBlocker(state: ClusterState): Blocker<ChangeAction> | undefined {
   if (state.desiredRf === state.rf) return undefined;
   if (state.change?.kind === 'factor') return blockerOf('endChange', state);
   return blockerOf('beginFactor', state, { rf: stepTowardsDesired(state) });
@@ -65,8 +65,14 @@ function textsOf(goal: Goal, state: ClusterState): readonly string[] {
   if (goal.kind === 'members') {
     const joining = namesOf(goal.members).filter((name) => !isAmong(base, name));
     const leaving = namesOf(base).filter((name) => !isAmong(goal.members, name));
-    const texts = [...are(joining, 'join'), ...are(leaving, 'leave')];
-    return texts.length > 0 ? texts : ['a weight or zone is to change'];
+    const changes = goal.members.flatMap(({ name, weight, zone }) => {
+      const before = base.find((member) => member.name === name) ?? { weight, zone };
+      return [
+        ...(weight === before.weight ? [] : are([name], `get the weight ${weight}`)),
+        ...(zone === before.zone ? [] : are([name], zone === '' ? 'leave its zone' : `move to the zone ${zone}`)),
+      ];
+    });
+    return [...are(joining, 'join'), ...are(leaving, 'leave'), ...changes];
   }
   if (goal.kind === 'demotion') {
     const falling = goal.demoted.filter((name) => !demoted.includes(name));

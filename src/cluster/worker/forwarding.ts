@@ -125,7 +125,7 @@ export class Forwarding {
   }
 
   #dial(target: Target): void {
-    if (!mayBeAsked(target.member)) return;
+    if (!mayBeAsked(target.member) || target.member.address === '') return;
     const isMember = this.#members.some(({ number }) => number === this.env.self.number);
     if (isMember && this.peers.linkTo(target.member.number)?.has(Feature.FORWARD) !== true) return;
     if (!isMember && (target.member.isResting === true || target.closeAtMs !== Infinity)) return;

@@ -137,8 +137,6 @@ export type FromWorker =
       readonly doubtful: number[];
       readonly nodeNumbers: number[];
     }
-  /** This node has sent items to a peer that takes slots over. */
-  | { readonly kind: 'pulled'; readonly peer: number }
   /** The worker uses this version of the prefixes that other regions follow. */
   | { readonly kind: 'sharing'; readonly counter: number }
   /** A newer topology that the worker learned from another node and has installed. */

@@ -1,6 +1,7 @@
 /** What an epoch means for its members, in sentences for the log: a failover is a warning that wakes somebody up. */
 import type { TopologyMember, TopologyView } from '../../cluster/index.js';
 import { withoutBypass } from '../../ring/index.js';
+import type { Logger } from './log.js';
 
 export interface MemberNews {
   readonly event:
@@ -16,6 +17,18 @@ export interface MemberNews {
   readonly level: 'info' | 'warn';
   readonly member: string;
   readonly text: string;
+}
+
+export function logEpoch(log: Logger, before: TopologyView, view: TopologyView): void {
+  const { epoch, members } = withoutBypass(view);
+  for (const { event, level, text, member } of changesOf(before, view)) log[level]({ event, member, epoch }, text);
+  const namesIn = (state: string) => members.filter((member) => member.state === state).map(({ name }) => name);
+  const overlay = { away: namesIn('away'), returning: namesIn('returning') };
+  const demoted = members.filter(({ isDemoted }) => isDemoted).map(({ name }) => name);
+  log.info(
+    { event: 'topology', epoch, ...overlay, demoted, isFilling: view.isFilling },
+    `the topology: epoch ${epoch}`,
+  );
 }
 
 export function changesOf(before: TopologyView, after: TopologyView): readonly MemberNews[] {
@@ -61,7 +74,7 @@ function newsOf(
     return [info('member-resting', name, `is about to stop: other nodes lead its slots from epoch ${epoch} on`)];
   }
   if (state === 'away') {
-    const text = `FAILOVER: ${name} does not answer. Other nodes lead its slots since epoch ${epoch}. See to that node`;
+    const text = `FAILOVER: ${name} does not answer, or is cut off. Other nodes lead its slots since epoch ${epoch}. See to that node`;
     return [{ event: 'failover', level: 'warn', member: name, text }];
   }
   if (state === 'returning') {

@@ -3,12 +3,11 @@
  * probes of other nodes. The registry returns promises, and the control plane takes callbacks.
  */
 import { type ControlEnv, type ControlLease, type Lease, type Registry, storeQuotaOf } from '../../cluster/index.js';
-import { parseHostPort } from '../../formats/addresses.js';
 import type { NativeArena } from '../../store/index.js';
 import { monotonicMs } from '../../system/clock.js';
-import { isListening } from '../../system/ports.js';
 import { logClusterEvent } from '../log/cluster-events.js';
 import type { Logger } from '../log/log.js';
+import { whyUndialled } from './dial-test.js';
 import { type Prober, probeMember } from './probe.js';
 
 export interface ControlEnvParts
@@ -59,7 +58,7 @@ export function daemonControlEnv(parts: ControlEnvParts): ControlEnv {
         done(result);
       });
     },
-    connects: ({ address }, timeoutMs, done) => void isListening(parseHostPort(address), timeoutMs).then(done),
+    dial: (node, timeoutMs, done) => void whyUndialled(prober, node, timeoutMs).then(done),
     whySilent: (name) => failures.get(name),
     workerBeat: () => Math.max(0, ...arena.pulses().map(({ beat }) => beat)),
     setQuotas: (quotas) => arena.setQuotas(quotas.map(storeQuotaOf)),

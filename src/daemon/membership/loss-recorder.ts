@@ -3,16 +3,15 @@
  * the registry has taken one, the node shows it by itself.
  *
  * Workers notice a loss at the end of a failover. Other losses are noticed here: the only holder of some slots starts
- * empty, a new node succeeds all members, a node leads slots whose values are too large for it, or it stops with writes
- * that no other node has.
+ * empty, a new node succeeds all members, a node leads slots whose values are too large for it, or it discards writes
+ * that no other node has, by dropping their slots or by a stop.
  */
 import {
+  type BaseMember,
   baseOf,
   type ControlPlane,
   countSlots,
   eitherBits,
-  hasSlot,
-  isNoSlot,
   LossRecord,
   type LossReport,
   type LossSummary,
@@ -22,7 +21,7 @@ import {
   withLoss,
 } from '../../cluster/index.js';
 import { leaderFinder, SLOTS } from '../../ring/index.js';
-import type { NativeArena, SlotBits } from '../../store/index.js';
+import type { NativeArena } from '../../store/index.js';
 import { spoolLoss, takeSpooledLosses } from '../ipc/loss-spool.js';
 import type { Asker } from '../ipc/messages.js';
 import { logClusterEvent } from '../log/cluster-events.js';
@@ -33,7 +32,7 @@ import { changeRecord, counterAfter, type RecordStore } from '../registry/record
 const UNWRITTEN_MAX = 64;
 
 export interface RecorderParts {
-  readonly name: string;
+  readonly self: Pick<BaseMember, 'name' | 'number'>;
   readonly registry: RecordStore;
   readonly plane: Pick<ControlPlane, 'records' | 'onRecord'>;
   readonly log: Logger;
@@ -69,7 +68,7 @@ export class LossRecorder {
     const before = this.#last?.epoch === epoch ? this.#last : { slots: 0, doubtful, lostOn: [] };
     const lostOn = [...(before.lostOn ?? []), ...nodeNumbers.flatMap((number) => this.#nameOf(number) ?? [])];
     const all = { slots: before.slots + slots, doubtful: eitherBits(before.doubtful, doubtful) };
-    this.#last = { node: this.parts.name, epoch, ...all, lostOn, atMs: Date.now() };
+    this.#last = { node: this.parts.self.name, epoch, ...all, lostOn, atMs: Date.now() };
     this.#unwritten = [...this.#unwritten.filter((other) => other.epoch !== epoch), this.#last].slice(-UNWRITTEN_MAX);
     void this.flush();
   }
@@ -87,7 +86,8 @@ export class LossRecorder {
 
   /** Call this before the node publishes its address: a member without one has never served. */
   noticeStart(view: TopologyView, arena: NativeArena): void {
-    const { name, plane } = this.parts;
+    const { self, plane } = this.parts;
+    const { name } = self;
     const [base, record] = [baseOf(view), plane.records.memberRecords.get(name)];
     if (!record?.address || record.incarnation === arena.incarnation) return;
     if (arena.migration !== undefined || arena.stats().items > 0) return;
@@ -99,7 +99,7 @@ export class LossRecorder {
 
   noticeSuccession(before: TopologyView, { epoch, members }: TopologyView): void {
     for (const { number, name } of before.members) this.#formerNames.set(number, name);
-    const isSelf = ({ name }: { readonly name: string }): boolean => name === this.parts.name;
+    const isSelf = ({ name }: { readonly name: string }): boolean => name === this.parts.self.name;
     const hasServed = before.members.some(({ address }) => address !== '');
     if (hasServed && !before.members.some(isSelf) && members.every(isSelf))
       this.#notice(epoch, before.members, () => true);
@@ -108,7 +108,7 @@ export class LossRecorder {
   /** Takes further slots in which this node has dropped a value for its size. It is lost when the node leads them. */
   noticeOversized(view: TopologyView, slots: readonly number[]): void {
     for (const slot of slots) this.#oversizedSlots.add(slot);
-    const self = view.members.find(({ name }) => name === this.parts.name);
+    const self = view.members.find(({ name }) => name === this.parts.self.name);
     if (self === undefined || this.#oversizedSlots.size === 0) return;
     const leaderOf = leaderFinder(view);
     const lost = new Set([...this.#oversizedSlots].filter((slot) => leaderOf(slot) === self.number));
@@ -119,10 +119,11 @@ export class LossRecorder {
     this.#notice(view.epoch, [self], (slot) => lost.has(slot));
   }
 
-  /** Takes the slots in which this node's stop leaves writes behind (left-behind.ts). */
-  noticeStop({ epoch, members }: TopologyView, slots: SlotBits): void {
-    const self = members.filter(({ name }) => name === this.parts.name);
-    if (!isNoSlot(slots)) this.#notice(epoch, self, (slot) => hasSlot(slots, slot));
+  /** Takes the slots whose last writes this node has dropped (native/replication/stranded.h), or leaves behind. */
+  noticeDiscarded(epoch: number, slots: readonly number[]): void {
+    if (slots.length === 0) return;
+    const discarded = new Set(slots);
+    this.#notice(epoch, [this.parts.self], (slot) => discarded.has(slot));
   }
 
   /** Leaves what the registry does not take in a file, for the node's next start. Never rejects. */

@@ -1,14 +1,11 @@
 /**
  * The primary process of a node: the control plane, and no data.
  *
- * It finds the node's place in the cluster, opens the memory and writes the epoch into it, starts the workers and keeps
- * them alive, holds the node's lease, follows the topology (cluster/control/), and serves HTTP. It has no data socket,
- * so no request waits when it is slow or dies.
- *
- * Other nodes see it alive only when its workers serve.
+ * This file puts the parts together, starts them in order, passes each new topology on, and ends them in order. The
+ * process has no data socket, so no request waits when it is slow or dies. Other nodes see it alive only when its
+ * workers serve.
  */
 
-import { isDeepStrictEqual } from 'node:util';
 import type { Henge } from '../../client/index.js';
 import {
   AliveRecord,
@@ -18,12 +15,8 @@ import {
   ControlPlane,
   countLed,
   installationOf,
-  isQuotaCommand,
-  isRegionCommand,
   logForfeit,
-  type MemberRecord,
   membersMaxFor,
-  NO_LOSSES,
   type OperatorCommand,
   type RebalanceStatus,
   type TopologyView,
@@ -31,15 +24,10 @@ import {
 } from '../../cluster/index.js';
 import { formatHostPort, parseHostPort } from '../../formats/addresses.js';
 import { droppedLines } from '../../formats/wording.js';
-import { withoutBypass } from '../../ring/index.js';
 import { RESPONSE_MS_MAX } from '../../status/ask-members.js';
-import { FailingCalls } from '../../status/failing-calls.js';
-import type { NodeFacts } from '../../status/health.js';
 import { saturationOf } from '../../status/overload.js';
-import { ifLinked } from '../../status/region-warnings.js';
 import type { RegionsStatus } from '../../status/regions.js';
-import type { PeerFigures } from '../../status/reports.js';
-import { changeWarnings, type MemberChange } from '../../status/shrinking.js';
+import type { MemberChange } from '../../status/shrinking.js';
 import { StallWatch } from '../../status/stall.js';
 import { Beat, monotonicMs } from '../../system/clock.js';
 import { until } from '../../system/until.js';
@@ -47,46 +35,45 @@ import { allocateRest } from '../arena/allocation.js';
 import { pidRecordOf } from '../arena/pid-file.js';
 import { ownCredentials } from '../auth/authenticator.js';
 import { Certificates } from '../auth/certificates.js';
-import { type Config, ConfigError, suspectAfterMsOf } from '../config/config.js';
+import { type Config, suspectAfterMsOf } from '../config/config.js';
 import { announce, type Ports, withPorts } from '../config/ports.js';
 import { ledValueBytesMaxOf } from '../config/value-limit.js';
-import { readLoads, readMemories, readPresent } from '../http/figures.js';
+import { readLoads, readMemories } from '../http/figures.js';
 import type { NodeState } from '../http/node-state.js';
 import { HttpPort } from '../http/port.js';
-import type { Asker, LackingMembers } from '../ipc/messages.js';
+import type { Asker } from '../ipc/messages.js';
 import { OwnClient, renewOwn } from '../ipc/own-client.js';
 import { logClusterEvent } from '../log/cluster-events.js';
 import type { Logger } from '../log/log.js';
-import { changesOf } from '../log/member-events.js';
+import { logEpoch } from '../log/member-events.js';
 import { RefusedCommandsLog } from '../log/refused-commands.js';
 import { SlownessLog } from '../log/slowness.js';
 import type { Timeline } from '../log/timeline.js';
 import { daemonControlEnv } from '../membership/control-env.js';
-import { demotionOf, forgetFormerMembers } from '../membership/demotion.js';
+import { forgetFormerMembers } from '../membership/demotion.js';
 import { Leaving } from '../membership/drain.js';
-import { featuresOf, lackingMembers } from '../membership/feature-gate.js';
-import { awaitMoves, rest, runStopCommand } from '../membership/graceful-stop.js';
+import { featuresOf } from '../membership/feature-gate.js';
+import { awaitMoves, rest } from '../membership/graceful-stop.js';
 import { HeldValues } from '../membership/held-values.js';
 import { Balancer } from '../membership/leader-balancer.js';
-import { LeftBehind } from '../membership/left-behind.js';
+import { slotsLeftBehind } from '../membership/left-behind.js';
 import { LossRecorder } from '../membership/loss-recorder.js';
-import { changeMember, checkWeight, whereaboutsOf } from '../membership/member-record.js';
-import { operate } from '../membership/operator-commands.js';
-import { type Prober, probeMember } from '../membership/probe.js';
+import { changeMember, whereaboutsOf } from '../membership/member-record.js';
+import type { Prober } from '../membership/probe.js';
 import { Quotas } from '../membership/quotas.js';
 import { RenewalCheck } from '../membership/renewal-check.js';
 import { RestartCheck } from '../membership/restart-check.js';
-import { ValueGate } from '../membership/value-gate.js';
 import { NODE_REGIONS_ENV } from '../regions/node-env.js';
 import { Regions } from '../regions/regions.js';
 import { boundedRetry } from '../registry/retry.js';
 import { WRITE_CHECK_LOOK_MS, WriteCheck } from '../registry/write-check.js';
-import { SteadyLinks } from '../telemetry/link-figures.js';
-import type { Metrics, NodeFigures } from '../telemetry/metrics.js';
-import { UnderReplication } from '../telemetry/under-replication.js';
+import type { Metrics } from '../telemetry/metrics.js';
+import { Commands } from './commands.js';
 import { DiskGate } from './disk-gate.js';
-import { clusterFacts, expiriesOf, Health, hasPeers } from './health-monitor.js';
+import { Gates } from './gates.js';
+import { Health, hasPeers } from './health-monitor.js';
 import { OverloadMonitor } from './overload-monitor.js';
+import { type OwnFacts, Readings } from './readings.js';
 import { type DaemonParts, type Face, openParts } from './startup.js';
 import { Supervisor } from './supervisor.js';
 
@@ -105,42 +92,25 @@ export class Daemon implements NodeState {
   readonly #losses: LossRecorder;
   readonly #quotas: Quotas;
   readonly #writeCheck: WriteCheck;
-  readonly #underReplication = new UnderReplication(() => readPresent(this));
-  readonly #valueGate = new ValueGate();
+  readonly #commands: Commands;
+  readonly #gates: Gates;
+  readonly #readings: Readings;
   readonly #heldValues: HeldValues;
-  readonly #links = new SteadyLinks();
   readonly #stalls = new StallWatch();
   #overloads: OverloadMonitor | undefined;
-  /** Set when a graceful stop begins. */
-  #leftBehind: LeftBehind | undefined;
-  /** At the last scrape. */
-  #underReplicatedSlots = 0;
   #registryBeat: Beat | undefined;
-  #metrics: Promise<Metrics> | undefined;
   #refusalsBeat: Beat | undefined;
   #slotsLed: number;
   #ports: Ports = { port: 0 };
   #client: OwnClient | undefined;
   /** The topology that was logged last. */
   #adopted: TopologyView;
-  /** As the workers were last told. */
-  #lacking: LackingMembers = { scripts: [], sortedSets: [], largeSortedSets: [] };
   #hasStarted = false;
   #isStopping = false;
   /** The registry's news goes on until the lease has ended, and must not reach the arena any more. */
   #isArenaClosed = false;
   #draining: Promise<void> | undefined;
   #orphansEnded: Promise<void> | undefined;
-  readonly #failing = new FailingCalls(() => {
-    const { tooFewCopies, refused, outOfDescriptors } = this.#supervisor.report();
-    const { outOfMemory, protectionsRefused } = this.parts.arena.stats();
-    return {
-      'too-few-copies': tooFewCopies,
-      'out-of-memory': outOfMemory,
-      'protection-refused': protectionsRefused,
-      'connections-refused': refused + outOfDescriptors,
-    };
-  });
   #onEnd: () => void = () => {};
   /** Resolves when the cluster no longer lists this process, or memory is missing: the daemon must start again. */
   readonly misplaced = new Promise<void>((resolve) => {
@@ -191,7 +161,7 @@ export class Daemon implements NodeState {
     );
     this.#adopted = this.topology;
     this.#slotsLed = countLed(this.topology, self.number);
-    this.#losses = new LossRecorder({ name: self.name, registry, plane: this.#plane, log });
+    this.#losses = new LossRecorder({ self, registry, plane: this.#plane, log });
     this.#heldValues = new HeldValues(arena, config.maxValue);
     const memories = () => readMemories(this);
     this.#quotas = new Quotas({ name: self.name, file: config.quotaFile, registry, plane: this.#plane, log, memories });
@@ -210,7 +180,16 @@ export class Daemon implements NodeState {
     if (certificates) certificates.hasPeers = () => hasPeers(this.#plane, self.name);
     this.#renewalCheck = certificates && new RenewalCheck(certificates, this.#prober);
     this.#restartCheck = new RestartCheck({ config, registry, certificates, running: [secret, ...previousSecrets] });
-    const checks = { writes: this.#writeCheck, restart: this.#restartCheck };
+    this.#gates = new Gates({
+      ...{ config, arena, others: () => this.#others },
+      tellWorkers: (lacking) => this.#supervisor.tell({ lacking }),
+    });
+    this.#commands = new Commands({
+      ...{ node: this, plane: this.#plane, registry, log, prober: this.#prober, balancer: this.#balancer },
+      ...{ losses: this.#losses, quotas: this.#quotas, regions: this.#regions },
+      checks: { writes: this.#writeCheck, restart: this.#restartCheck },
+      showHealth: () => this.#supervisor.tellHealth(health.report),
+    });
     this.#supervisor = new Supervisor({
       arena,
       log,
@@ -229,18 +208,15 @@ export class Daemon implements NodeState {
         pems: certificates?.read(),
       },
       onWorkers: () => this.#writePidFile(),
-      onReport: (report) => {
-        this.#plane.onReport(report);
-        this.#leftBehind?.onReport(report);
-      },
-      onPulled: (peer) => this.#leftBehind?.onFetched(peer),
+      onReport: (report) => this.#plane.onReport(report),
       onLoss: (loss) => this.#losses.record({ ...loss, doubtful: Uint8Array.from(loss.doubtful) }),
       onTopology: (view) => this.#plane.onPeerView(view),
-      operate: async (command, by) => {
-        if (command.kind === 'stop') return runStopCommand(this.#plane, checks, self.name, command);
-        if (isQuotaCommand(command)) return this.#quotas.operate(command, by);
-        return isRegionCommand(command) ? this.#regions.operate(command, by) : this.operate(command, by);
-      },
+      operate: this.#commands.run,
+    });
+    this.#readings = new Readings({
+      ...parts,
+      ...{ node: this, plane: this.#plane, supervisor: this.#supervisor, balancer: this.#balancer },
+      ownFacts: () => this.#ownFacts(),
     });
   }
 
@@ -304,33 +280,21 @@ export class Daemon implements NodeState {
     return this.#plane.view;
   }
 
-  #facts(): NodeFacts {
+  #ownFacts(): OwnFacts {
     return {
       isDraining: this.#isStopping || this.#draining !== undefined,
-      isAnswering: this.#plane.member.isAnswering && this.#supervisor.readyWorkers > 0,
-      isFenced: this.parts.arena.isFenced(),
-      storeAheadMs: this.parts.arena.storeAheadMs(),
       slotsLed: this.#slotsLed,
-      membersWithoutScripts: this.parts.config.scripts ? this.#lacking.scripts : [],
-      failing: this.#failing.look(performance.now()),
+      membersWithoutScripts: this.parts.config.scripts ? this.#gates.lacking.scripts : [],
       whyRegistryUnwritable: this.#writeCheck.whyUnwritable,
       losses: this.#losses.summary,
       files: this.#restartCheck.facts,
       quotas: this.#quotas.facts,
-      peers: this.#peerFigures(),
       overload: this.#overloads?.overload,
-      ...clusterFacts(this.#plane, this.parts.registry, this.parts.face.certificates),
     };
   }
 
-  #peerFigures(): PeerFigures {
-    const { links, isLagging = false, stalled = [] } = this.#plane.member.copies;
-    return {
-      links: this.#links.read(links, performance.now()),
-      isLagging,
-      slowness: this.#plane.health,
-      unreachable: stalled,
-    };
+  metrics(): Promise<Metrics> {
+    return this.#readings.metrics();
   }
 
   get regions(): RegionsStatus {
@@ -346,44 +310,12 @@ export class Daemon implements NodeState {
     return this.#leaving.left;
   }
 
-  /** @throws ConfigError when the command cannot be done */
-  async operate(command: OperatorCommand, by: Asker): Promise<CommandResponse> {
-    if (command.kind === 'plan') return this.#plan(command);
-    if (command.kind === 'losses') return this.#listLosses(command.isAcknowledged, by);
-    if (command.kind === 'balance') return this.#balancer.balance(command.isDryRun, by);
-    const responds = async (member: MemberRecord): Promise<boolean> =>
-      member.name === this.#prober.self.name || typeof (await probeMember(this.#prober, member)) !== 'string';
-    const { registry, log } = this.parts;
-    const record = await operate(
-      { registry, log, responds, plane: this.#plane, memories: () => readMemories(this) },
-      command,
-      by,
-    );
-    // The response to the caller must include the change, so this does not wait for the registry's watch.
-    if (record !== undefined) this.#plane.onRecord(record);
-    const isOfDemotion = command.kind === 'demote' || command.kind === 'promote' || command.kind === 'demotion';
-    return isOfDemotion ? demotionOf(this.#plane, command.member) : this.rebalance;
+  operate(command: OperatorCommand, by: Asker): Promise<CommandResponse> {
+    return this.#commands.operate(command, by);
   }
 
-  async warnOf(change: MemberChange): Promise<readonly ChangeWarning[]> {
-    const warnings = changeWarnings(this.topology, change, await readPresent(this));
-    for (const { code, text } of warnings) this.parts.log.warn({ event: 'change-warning', code }, text);
-    return warnings;
-  }
-
-  async #plan(change: MemberChange): Promise<CommandResponse> {
-    const { member, weight = 1 } = change;
-    checkWeight(weight);
-    if (!this.topology.members.some(({ name }) => name === member))
-      throw new ConfigError(`there is no member ${member}`);
-    return { warnings: changeWarnings(this.topology, change, await readPresent(this)) };
-  }
-
-  async #listLosses(isAcknowledged: boolean, by: Asker): Promise<CommandResponse> {
-    if (isAcknowledged) await this.#losses.acknowledge(by);
-    // The caller's next `henge status` must show the same.
-    this.#supervisor.tellHealth(this.parts.face.health.report);
-    return this.#losses.summary ?? NO_LOSSES;
+  warnOf(change: MemberChange): Promise<readonly ChangeWarning[]> {
+    return this.#commands.warnOf(change);
   }
 
   readCertificates(): void {
@@ -402,12 +334,9 @@ export class Daemon implements NodeState {
    */
   async prepareToStop(signal: AbortSignal): Promise<void> {
     this.#isStopping = true;
-    if (this.topology.rf > 1 && this.#others.length > 0)
-      this.#leftBehind = new LeftBehind(this.parts.membership.self.number, this.#plane, this.#plane.member.copies);
     if (this.parts.config.drainOnStop) await this.#leave(signal);
     else if (this.topology.rf > 1) await rest(this.#plane, this.parts.log, signal, this.parts.config.farewell);
     await this.awaitSubscribers(signal);
-    this.#leftBehind?.endWait();
   }
 
   awaitSubscribers(signal?: AbortSignal): Promise<void> {
@@ -457,7 +386,7 @@ export class Daemon implements NodeState {
     this.#plane.load((await retry(() => Promise.all(prefixes.map((prefix) => registry.list(prefix))))).flat());
     // The workers serve before the watch begins.
     const alive = await retry(() => registry.list('alive/'));
-    this.#gateValues(alive.flatMap(({ value }) => AliveRecord.safeParse(value).data ?? []));
+    this.#gates.limitValues(alive.flatMap(({ value }) => AliveRecord.safeParse(value).data ?? []));
     this.#losses.noticeStart(this.topology, arena);
     await orphans?.drain(arena, config.workers);
     this.#ports = await this.#supervisor.start();
@@ -480,7 +409,7 @@ export class Daemon implements NodeState {
       if (this.#isArenaClosed) return;
       this.#plane.onRecord(record);
       this.#quotas.onRecord(record);
-      this.#gateFeatures();
+      this.#gates.look(this.#plane.alive);
       // The coordinator is about to judge a newcomer.
       if (record.key.startsWith('alive/') && this.#adopted.members.every(({ name }) => aliveKey(name) !== record.key))
         this.#lookAtValues();
@@ -494,7 +423,7 @@ export class Daemon implements NodeState {
       this.#losses.recordSpooled(this.parts.pidFile.lossSpool, membership.topology.value.cluster),
     );
     void this.#restartCheck.look();
-    face.health.started(() => this.#facts());
+    face.health.started(() => this.#readings.facts);
     this.#overloads = new OverloadMonitor(this.#supervisor, this.#plane, log);
     const refusals = new RefusedCommandsLog(arena, log);
     this.#refusalsBeat = new Beat(REFUSALS_LOOK_MS, () => {
@@ -545,22 +474,12 @@ export class Daemon implements NodeState {
 
   #adopt(view: TopologyView): void {
     if (this.#isArenaClosed) return;
-    const { epoch, members } = withoutBypass(view);
-    for (const { event, level, text, member } of changesOf(this.#adopted, view)) {
-      this.parts.log[level]({ event, member, epoch }, text);
-    }
+    logEpoch(this.parts.log, this.#adopted, view);
     this.#losses.noticeSuccession(this.#adopted, view);
     this.#adopted = view;
-    this.#losses.noticeOversized(view, this.parts.arena.takeOversizedSlots());
+    this.#takeLosses();
     this.#slotsLed = countLed(view, this.parts.membership.self.number);
-    const namesIn = (state: string) => members.filter((member) => member.state === state).map(({ name }) => name);
-    const overlay = { away: namesIn('away'), returning: namesIn('returning') };
-    const demoted = members.filter(({ isDemoted }) => isDemoted).map(({ name }) => name);
-    this.parts.log.info(
-      { event: 'topology', epoch, ...overlay, demoted, isFilling: view.isFilling },
-      `the topology: epoch ${epoch}`,
-    );
-    this.#gateFeatures();
+    this.#gates.look(this.#plane.alive);
     this.#supervisor.tell({ topology: view });
     this.#regions.look();
     void this.#leaving.consider(view);
@@ -578,22 +497,16 @@ export class Daemon implements NodeState {
     return this.#adopted.members.filter(({ name }) => name !== this.parts.config.name);
   }
 
-  #gateValues(alive: Iterable<AliveRecord>): void {
-    const { arena, config } = this.parts;
-    arena.limitRedisValues(Math.min(ledValueBytesMaxOf(config, arena), this.#valueGate.limitFor(this.#others, alive)));
-  }
-
   #lookAtValues(): void {
     this.#plane.member.setValues(this.#heldValues.look(this.#plane.alive.values(), performance.now()));
-    this.#losses.noticeOversized(this.#adopted, this.parts.arena.takeOversizedSlots());
+    this.#takeLosses();
   }
 
-  #gateFeatures(): void {
-    this.#gateValues(this.#plane.alive.values());
-    const lacking = lackingMembers(this.#others, this.#plane.alive, this.#lacking);
-    if (isDeepStrictEqual(lacking, this.#lacking)) return;
-    this.#lacking = lacking;
-    this.#supervisor.tell({ lacking });
+  /** Records the losses that native code has noted. */
+  #takeLosses(): void {
+    const { arena } = this.parts;
+    this.#losses.noticeOversized(this.#adopted, arena.takeOversizedSlots());
+    this.#losses.noticeDiscarded(this.#adopted.epoch, arena.takeDiscardedSlots());
   }
 
   #onMisplaced(why: string): void {
@@ -618,7 +531,8 @@ export class Daemon implements NodeState {
     const isOrderly = await this.#supervisor.drain();
     if (!isOrderly) this.parts.log.warn({ event: 'drain-forced' }, 'a worker did not end by itself');
     await this.#orphansEnded;
-    if (this.#leftBehind !== undefined) this.#losses.noticeStop(this.topology, this.#leftBehind.slots(arena));
+    const leftBehind = this.#isStopping ? slotsLeftBehind(this.parts.membership.self.number, this.#plane, arena) : [];
+    this.#losses.noticeDiscarded(this.topology.epoch, [...arena.takeDiscardedSlots(), ...leftBehind]);
     // The workers' last report may have come before their last write.
     await new Promise<void>((resolve) => this.#plane.loneWrites.record(arena.loneWriteEpoch(), resolve));
     await this.#losses.close(pidFile.lossSpool, this.parts.membership.topology.value.cluster);
@@ -644,40 +558,6 @@ export class Daemon implements NodeState {
       // The disk may be full. The file matters only if this process dies alone.
       this.parts.log.warn({ event: 'footprint-failed', err: error }, `${pidFile.path} cannot be written`);
     }
-  }
-
-  /** prom-client is loaded at the first scrape, because its memory and its timer would cost every node. */
-  async metrics(): Promise<Metrics> {
-    this.#underReplicatedSlots = await this.#underReplication.count(this.topology, this.#plane.alive);
-    const askUsage = (within: readonly string[]) => this.#supervisor.usage(within);
-    this.#metrics ??= import('../telemetry/metrics.js').then(
-      ({ Metrics }) => new Metrics(() => this.#figures(), askUsage),
-    );
-    return this.#metrics;
-  }
-
-  #figures(): NodeFigures {
-    return {
-      ...this.#facts(),
-      ...this.#balancer.figures,
-      name: this.parts.config.name,
-      stats: this.parts.arena.stats(),
-      report: this.#supervisor.report(),
-      refusedCommands: this.parts.arena.refusedCommands(false),
-      httpRefusals: this.parts.face.http.refusals.counts,
-      httpDropped: this.parts.face.http.refusals.droppedRequests,
-      topology: this.topology,
-      alive: this.#plane.alive,
-      rebalance: this.rebalance,
-      regions: ifLinked(this.regions),
-      copies: this.#plane.member.copies,
-      underReplicatedSlots: this.#underReplicatedSlots,
-      expiries: expiriesOf(this.#plane, this.parts.registry, this.parts.face.certificates),
-      workers: this.parts.config.workers,
-      workersReady: this.#supervisor.readyWorkers,
-      workerRestarts: this.#supervisor.restarts,
-      isReady: this.parts.face.health.report.reasons.length === 0,
-    };
   }
 }
 

@@ -144,7 +144,6 @@ export interface SupervisorParts {
   /** A report on the node's replicas, from the worker that does the background work. */
   readonly onReport: (report: ClusterReport) => void;
   readonly onLoss: (loss: Extract<FromWorker, { kind: 'writes-lost' }>) => void;
-  readonly onPulled: (peer: number) => void;
   /** A worker learned of a newer topology from another node. */
   readonly onTopology: (topology: TopologyView) => void;
   /** An operator's command came to a worker. Rejects with a sentence when it cannot be done. */
@@ -312,8 +311,6 @@ export class Supervisor {
         this.parts.onReport(message);
       } else if (message.kind === 'writes-lost') {
         this.parts.onLoss(message);
-      } else if (message.kind === 'pulled') {
-        this.parts.onPulled(message.peer);
       } else if (message.kind === 'sharing') {
         state.sharingCounter = message.counter;
       } else if (message.kind === 'topology') {

@@ -269,6 +269,7 @@ export class Control {
       storedValueBytesMax: this.arena.valueBytesMax,
       redisValueBytesMax: ledValueBytesMaxOf(config, this.arena),
       largestValueBytes: this.arena.largestValueBytes(),
+      findings: { reasons: this.health.reasons, warnings: this.health.warnings },
       reasons: this.health.reasons.map(({ text }) => text),
       warnings: this.health.warnings.map(({ text }) => text),
       usersFingerprint: this.health.usersFingerprint,

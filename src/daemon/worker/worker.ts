@@ -131,7 +131,6 @@ class NodeWorker {
       log: (event, details) => {
         logClusterEvent(log, event, details);
         if (event === 'writes-lost') this.#tellLoss(details);
-        if (event === 'pulled' && details.isComplete) tell({ kind: 'pulled', peer: Number(details.peer) });
       },
     });
     const users =

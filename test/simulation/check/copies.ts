@@ -6,7 +6,7 @@
 
 import { REPLICAS_MAX, ReplicaMark } from '../../../src/ring/index.js';
 import type { NativeWorker } from '../../../src/store/index.js';
-import { GEOMETRY } from '../world/node.js';
+import { GEOMETRY, type SimNode, SLOTS } from '../world/node.js';
 import type { World } from '../world/world.js';
 import { mayBeLost } from './facts.js';
 import type { Complaint } from './history.js';
@@ -16,6 +16,9 @@ const RECORD = { kind: 4, time: 8, epoch: 16, node: 20, keyBytes: 40, key: 44 } 
 const KIND_ITEM = 0;
 const WALK_BYTES_MAX = 2 ** 20;
 const COUNTER_BITS = 16n;
+
+/** Undefined: the node has no worker that could read its memory. */
+type Walk = NativeWorker['collect'] | undefined;
 
 export interface Acknowledged {
   readonly key: string;
@@ -82,6 +85,28 @@ const epochOf = ({ version }: Acknowledged): number => Number.parseInt(version.s
 
 const numberOf = ({ member }: World['nodes'][number]): number => member.number;
 
+/** The slots with an item that this node has stamped, and of which no other node has that version or a newer one. */
+export function loneSlotsOf({ nodes }: World, node: SimNode): number[] {
+  const others = nodes.filter((other) => other !== node && !other.hasLeft);
+  const isLone = (slot: number): boolean =>
+    [...walkThrough(node.walk, slot, 0)].some((bytes) =>
+      itemsIn(bytes).some(
+        (item) => item.stamper === node.member.number && !others.some(({ walk }) => holds(walk, { ...item, slot })),
+      ),
+    );
+  return Array.from({ length: SLOTS }, (_, slot) => slot).filter(isLone);
+}
+
+function itemsIn(bytes: Buffer): { key: string; version: string; stamper: number }[] {
+  const items = [];
+  for (let at = 0; at < bytes.length; at += bytes.readUInt32LE(at)) {
+    if (bytes[at + RECORD.kind] !== KIND_ITEM) continue;
+    const key = bytes.toString('utf8', at + RECORD.key, at + RECORD.key + bytes.readUInt16LE(at + RECORD.keyBytes));
+    items.push({ key, version: versionAt(bytes, at), stamper: bytes.readUInt16LE(at + RECORD.node) });
+  }
+  return items;
+}
+
 function nextReplicaSet({ layout }: World, slot: number): number[] {
   const { replicaSetOf, replicaSets, roles } = layout.installation;
   const from = (replicaSetOf[slot] as number) * REPLICAS_MAX;
@@ -93,18 +118,23 @@ function nextReplicaSet({ layout }: World, slot: number): number[] {
 }
 
 /** Whether the memory has the write, a newer version of the key, or a delete that is newer than the write. */
-function holds(walk: NativeWorker['collect'] | undefined, { key, slot, version }: Acknowledged): boolean {
+function holds(walk: Walk, { key, slot, version }: Pick<Acknowledged, 'key' | 'slot' | 'version'>): boolean {
   if (walk === undefined) return true;
-  const { slotsPerSegment } = GEOMETRY;
   const sinceMs = Number(BigInt(`0x${version.slice(8, 24)}`) >> COUNTER_BITS);
+  for (const bytes of walkThrough(walk, slot, sinceMs)) if (isAmong(bytes, key, version)) return true;
+  return false;
+}
+
+function* walkThrough(walk: Walk, slot: number, sinceMs: number): Generator<Buffer> {
+  if (walk === undefined) return;
+  const { slotsPerSegment } = GEOMETRY;
   const mask = 1 << (slot % slotsPerSegment);
   let cursor = 0;
   do {
     const { bytes, next } = walk(Math.floor(slot / slotsPerSegment), mask, cursor, sinceMs, WALK_BYTES_MAX, false);
-    if (isAmong(bytes, key, version)) return true;
+    yield bytes;
     cursor = next;
   } while (cursor !== 0);
-  return false;
 }
 
 function isAmong(bytes: Buffer, key: string, version: string): boolean {

@@ -38,7 +38,7 @@ interface WorkerState {
 
 /** The world, as its control processes see it. */
 export interface ControlledWorld
-  extends Pick<SimWorld, 'mutations' | 'schedule' | 'registry' | 'violation' | 'probe' | 'connects' | 'beginRelaying'> {
+  extends Pick<SimWorld, 'mutations' | 'schedule' | 'registry' | 'violation' | 'probe' | 'dial' | 'beginRelaying'> {
   readonly options: Pick<
     WorldOptions,
     'rf' | 'onPartition' | 'ttlMs' | 'graceMs' | 'region' | 'hasQuotas' | 'demotesSlowNodes' | 'suspectAfterMs'
@@ -341,9 +341,9 @@ export class ControlProcess {
         const take = node.world.mutations.has('slowIsDead') ? impatient(done, () => node.monoMs) : done;
         node.world.probe(node.name, member, timeoutMs, this.#guarded(take));
       },
-      connects: (member, timeoutMs, done) => {
-        if (node.world.mutations.has('joinsUndialled')) done(true);
-        else node.world.connects(node.name, member, timeoutMs, this.#guarded(done));
+      dial: (member, timeoutMs, done) => {
+        if (node.world.mutations.has('joinsUndialled')) done(undefined);
+        else node.world.dial(node.name, member, timeoutMs, this.#guarded(done));
       },
       workerBeat: () => Math.max(0, ...node.workers.map((worker) => this.#beatOf(worker))),
       setFence: (deadlineMs) => node.setFence(deadlineMs),

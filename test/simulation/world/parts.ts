@@ -102,7 +102,7 @@ export interface SimWorld {
   readonly damage: { noteEvent(event: string, native: NativeWorker): void };
   sometimes(condition: boolean, name: string): void;
   probe(from: string, member: MemberRecord, timeoutMs: number, done: (result: ProbeResult) => void): void;
-  connects(from: string, member: MemberRecord, timeoutMs: number, done: (isOpen: boolean) => void): void;
+  dial(from: string, member: MemberRecord, timeoutMs: number, done: (whyFailed: string | undefined) => void): void;
   /** Undefined in a world without regions. */
   beginRelaying?(name: string, plane: ControlPlane): Relaying | undefined;
 }

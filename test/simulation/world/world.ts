@@ -36,6 +36,7 @@ import { checkMinority, type Demotion, demotedIn } from '../check/health.js';
 import { checkLeadersStay, checkSwap } from '../check/swaps.js';
 import type { Application } from './application.js';
 import { Damage } from './damage.js';
+import { Discards } from './discards.js';
 import { Factors } from './factors.js';
 import { Membership } from './membership.js';
 import { Moves } from './moves.js';
@@ -87,6 +88,7 @@ export class World implements SimWorld {
   /** The members that some epoch has declared away. */
   readonly absentees = new Set<string>();
   readonly damage: Damage;
+  readonly discards: Discards;
   readonly troubles: Troubles;
   readonly excuses = new Excuses();
   /** Broken rules that the world found while it ran. */
@@ -130,6 +132,7 @@ export class World implements SimWorld {
       else if (key.startsWith('alive/')) this.#reported();
     });
     this.damage = new Damage(this);
+    this.discards = new Discards(this);
     this.troubles = new Troubles(this);
     this.swaps = new Swaps(this);
     this.factors = new Factors(this, isQuiet);
@@ -288,11 +291,16 @@ export class World implements SimWorld {
     }
   }
 
-  /** Nothing is sent on such a connection, so it opens without packets, and at once. */
-  connects(from: string, { address }: MemberRecord, timeoutMs: number, done: (isOpen: boolean) => void): void {
+  /** Decided without packets, and at once. */
+  dial(
+    from: string,
+    { address }: MemberRecord,
+    timeoutMs: number,
+    done: (whyFailed: string | undefined) => void,
+  ): void {
     const outcome = this.network.outcomeOfDial(from, address);
-    if (outcome === 'dropped') this.schedule.after(timeoutMs, () => done(false));
-    else done(outcome === 'open');
+    if (outcome === 'dropped') this.schedule.after(timeoutMs, () => done(outcome));
+    else done(outcome === 'open' ? undefined : outcome);
   }
 
   /** Asks a worker of a node for its identity, like the coordinator does. The time holds for each round trip. */
@@ -381,10 +389,12 @@ export class World implements SimWorld {
   }
 
   #adopt(topology: TopologyRecord): void {
-    for (const { name, member } of this.nodes) {
+    for (const node of this.nodes) {
+      const { name, member } = node;
       if (!topology.current.gone.includes(name) || this.#topology.current.gone.includes(name)) continue;
       this.#givenUpAtMs = this.schedule.nowMs;
       this.damage.noteGivenUp(member.number);
+      this.discards.noteGivenUp(node);
     }
     this.damage.noteReplicaSets();
     this.#topology = topology;

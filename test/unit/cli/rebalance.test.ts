@@ -27,6 +27,7 @@ const IDLE: RebalanceStatus = {
   rfWaitsFor: null,
   blocker: null,
   queued: [],
+  waiting: [],
   isAuto: false,
   bytesPerSecond: null,
   joining: [],

@@ -1,6 +1,6 @@
 /** The reasons that operators see: refusals of commands, of the stop permit, and the blocker in `status`. */
 import { expect, test } from 'vitest';
-import { whyNotJoining } from '../../../src/cluster/control/admission.js';
+import { waitingNodes } from '../../../src/cluster/control/admission.js';
 import { type MemberState, NO_DEMOTIONS } from '../../../src/cluster/control/cluster-state.js';
 import { obstacleToStop } from '../../../src/cluster/control/explanations.js';
 import { changeBlocker, queuedChanges, whyFactorWaits } from '../../../src/cluster/control/waits.js';
@@ -118,7 +118,7 @@ test.each<[Situation, RegExp]>([
     { ...AWAY, nonMembers: 'd', draining: 'c', round: undefined },
     /^away b: d is to join, c is to leave, and waits: b /,
   ],
-  [{ ...CATCHING_UP, records: { c: { weight: 2 } } }, /^catching-up b: a weight or zone is to change, and waits/],
+  [{ ...CATCHING_UP, records: { c: { weight: 2 } } }, /^catching-up b: c is to get the weight 2, and waits/],
   [{ ...BYPASS, nonMembers: 'd' }, /^bypassed b: d is to join, and waits: b is bypassed, and must catch up/],
   [{ ...BYPASS, epoch: { ...BYPASS.epoch, isFilling: true }, draining: 'b' }, /other nodes are getting its copies$/],
   [{ ...SKEW, demotions: { ...NO_DEMOTIONS, demoted: ['c'] } }, /^clock-skew b: c is to be demoted, and waits/],
@@ -146,11 +146,14 @@ test.each<[Situation, RegExp]>([
   expect(whyFactorWaits(stateOf(situation)) ?? 'nothing').toMatch(text);
 });
 
+const whyNotJoining = (...given: Parameters<typeof waitingNodes>) =>
+  waitingNodes(...given).flatMap(({ obstacle }) => obstacle ?? []);
+
 test('a node that has not dialled the members does not join, and is named once its dials have failed', () => {
   const state = stateOf({ nonMembers: 'def', reports: { d: { undialled: [] }, e: { undialled: ['a', 'b'] } } });
   expect(queuedChanges(state)).toEqual(['f is to join']);
   expect(whyNotJoining(state, () => undefined)).toEqual([
-    'e cannot join: it cannot open connections to a at a:1, b at b:1; check firewalls and routes',
+    'e cannot join: it cannot open connections to a at a:1, b at b:1; check firewalls, routes and proxies',
   ]);
 });
 
@@ -158,16 +161,18 @@ test('the coordinator names the nodes that it refuses or does not reach', () => 
   const probed = { d: 'refused', e: 'unfit', f: 'unfit' } as const;
   const situation = { nonMembers: 'defgh', probed, reports: { a: { membersMax: 7 } } };
   expect(whyNotJoining(stateOf(situation), (name) => (name === 'e' ? 'wrong secret' : undefined))).toEqual([
-    expect.stringMatching(/^h cannot join: a has links for/),
     'cannot reach d at d:1: connection refused',
     'cannot reach e at e:1: wrong secret',
     'cannot reach f at f:1: no answer',
+    expect.stringMatching(/^h cannot join: a has links for/),
   ]);
   expect(whyNotJoining(stateOf({ nonMembers: 'd', round: undefined }), () => undefined)).toEqual([]);
 });
 
 test.each<[Situation, string[]]>([
   [JOIN, []],
+  [{ ...JOIN, records: { b: { weight: 2 } }, draining: 'c' }, ['c is to leave', 'b is to get the weight 2']],
+  [{ ...JOIN, records: { b: { zone: 'z' } } }, ['b is to move to the zone z']],
   [STEP, []],
   [{ ...JOIN, ...DEMOTES_B, nonMembers: 'e', draining: 'c' }, ['b is to be demoted', 'e is to join', 'c is to leave']],
   [{ ...STEP, nonMembers: 'd' }, ['d is to join']],

@@ -66,7 +66,7 @@ function plan(situation: Situation) {
   const moved = before.members.map(
     (one): MemberState => ({ ...one, standing: away.includes(one.name) ? 'down' : 'in' }),
   );
-  const after = encode(advanceChange(before, { ...before, members: moved }));
+  const after = encode(advanceChange(before, { ...before, when: 'next', members: moved }));
   const [from, to] = [after.leaders, after.nextLeaders].map((leaders) => (leaders ? `(${leaders[0]?.name})` : ''));
   const goal = after.next ? ` > ${namesOf(after.next)}${to}` : '';
   const factors = after.rf === undefined ? '' : ` rf ${after.rf}${after.nextRf ? ` > ${after.nextRf}` : ''}`;

@@ -13,7 +13,7 @@ const OPTIONS: MemberOptions = {
   name: 'a',
   incarnation: 'memory',
   hasReplicas: () => true,
-  undialled: () => undefined,
+  dials: () => ({}),
   ttlMs: 3_000,
   isFencing: false,
   mayCoordinate: () => false,

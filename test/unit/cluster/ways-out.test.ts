@@ -5,23 +5,26 @@ import type { MemberRecord } from '../../../src/cluster/index.js';
 
 const TICK_MS = 100;
 
+const recordsOf = (names: string) => [...names].map((name) => ({ name, address: `${name}:1` }) as MemberRecord);
+
 /** A node whose dials end after `dialMs`, and fail if they go to a blocked member. */
 function newcomer(blocked: string, dialMs = TICK_MS) {
   const node = { nowMs: 0, dials: 0, blocked };
   const running: { endMs: number; end: () => void }[] = [];
-  const connects = ({ name }: MemberRecord, timeoutMs: number, done: (isOpen: boolean) => void) => {
+  const dial = ({ name }: MemberRecord, timeoutMs: number, done: (why: string | undefined) => void) => {
     node.dials++;
-    running.push({ endMs: node.nowMs + dialMs, end: () => done(dialMs < timeoutMs && !node.blocked.includes(name)) });
+    const why = dialMs < timeoutMs && !node.blocked.includes(name) ? undefined : 'no answer';
+    running.push({ endMs: node.nowMs + dialMs, end: () => done(why) });
   };
-  const ways = new WaysOut({ monoMs: () => node.nowMs, connects }, () => {});
-  const after = (forMs: number, names: string) => {
+  const ways = new WaysOut({ monoMs: () => node.nowMs, dial }, () => {});
+  const after = (forMs: number, names: string, applicants = '', isGathering = false) => {
     for (const untilMs = node.nowMs + forMs; node.nowMs < untilMs; node.nowMs += TICK_MS) {
       while (running[0] && running[0].endMs <= node.nowMs) running.shift()?.end();
-      ways.test([...names].map((name) => ({ name, address: `${name}:1` }) as MemberRecord));
+      ways.test({ members: recordsOf(names), applicants: recordsOf(applicants) }, isGathering);
     }
-    return ways.undialled;
+    return ways.report.undialled;
   };
-  return { node, after };
+  return { node, after, ways };
 }
 
 test('it names the members that it cannot dial until it has reached all', () => {
@@ -65,4 +68,15 @@ test('the dials before one join do not count for the next', () => {
   node.blocked = 'ab';
 
   expect(after(2_000, 'ab')).toEqual([...'ab']);
+});
+
+test('a member reports each applicant that it has dialled, and dials none while more are starting', () => {
+  const { node, after, ways } = newcomer('e');
+
+  after(2_000, '', 'de', true);
+  expect([node.dials, ways.report]).toEqual([0, {}]);
+  after(2_000, '', 'de');
+  expect(ways.report).toEqual({ applicants: { d: true, e: false }, dialFailures: { e: 'no answer' } });
+  after(TICK_MS, '');
+  expect(ways.report).toEqual({});
 });

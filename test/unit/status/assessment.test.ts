@@ -170,3 +170,16 @@ it('a possible loss counts the slots of a failover, which alone is no warning', 
   expect(textsOf(9)).toContain('may lack acknowledged writes in 9 slots');
   expect(textsOf(4)).not.toContain('may lack');
 });
+
+it("judges a node's findings by their codes, whatever their words", () => {
+  const warnings = [
+    { code: 'registry-unwritable', text: 'x' },
+    { code: 'out-of-memory', text: 'x' },
+    { code: 'quotas-ignored', text: 'x', nodes: ['b'] },
+  ] as const;
+  const findings = { reasons: [{ code: 'draining', text: 'x' }], warnings } as const;
+  expect(assessed({ a: { findings, reasons: ['x'] }, b: {} })).toMatchObject({
+    members: [{ condition: 'stopping' }, { condition: 'in' }],
+    findings: [{ code: 'calls-failing' }, { code: 'registry-unwritable' }, { code: 'quotas-ignored', nodes: ['b'] }],
+  });
+});

@@ -1,0 +1,61 @@
+/**
+ * A node that drops acknowledged writes which no other node has must say so (docs/internals/replication.md, rule 22).
+ * When a node is given up, its memory is compared with all others. When it is a member again with the same arena, each
+ * slot in which it had such a write must be on record. A run without faults must record nothing.
+ */
+import { loneSlotsOf } from '../check/copies.js';
+import type { SimNode } from './node.js';
+import type { World } from './world.js';
+
+const LOOK_MS = 100;
+
+export class Discards {
+  /** By incarnation: the slots that the arena has reported, and those that it has yet to. */
+  readonly #recorded = new Map<string, Set<number>>();
+  readonly #due = new Map<string, readonly number[]>();
+
+  constructor(private readonly world: World) {
+    world.schedule.every(LOOK_MS, () => this.look());
+  }
+
+  get isAnyRecorded(): boolean {
+    return this.#recorded.size > 0;
+  }
+
+  /** A full node evicts, so another node may have had what it lacks. */
+  noteGivenUp(node: SimNode): void {
+    const { options, damage } = this.world;
+    if (options.rf > 1 && !options.isFull && !damage.hasClearStorm) this.expect(node, loneSlotsOf(this.world, node));
+  }
+
+  /** The node is given up with writes in these slots that only it has. */
+  expect({ identity }: SimNode, slots: readonly number[]): void {
+    this.#due.set(identity.incarnation, [...(this.#due.get(identity.incarnation) ?? []), ...slots]);
+  }
+
+  /** Takes the node's discarded slots, as its primary process does. */
+  take({ arena, identity: { incarnation }, name }: SimNode): void {
+    const slots = arena.takeDiscardedSlots();
+    if (slots.length === 0 || this.world.mutations.has('discardsUntold')) return;
+    this.world.sometimes(true, 'a node recorded the writes that it discarded');
+    if (this.world.isQuiet) this.world.violation(`${name} records discarded writes, although the run has no fault`);
+    this.#recorded.set(incarnation, new Set([...(this.#recorded.get(incarnation) ?? []), ...slots]));
+  }
+
+  look(): void {
+    const { nodes, view, damage } = this.world;
+    for (const node of nodes.filter(({ isUp }) => isUp)) {
+      this.take(node);
+      const { incarnation } = node.identity;
+      const due = this.#due.get(incarnation);
+      const isBack = view.members.some(({ name, state }) => name === node.name && state === 'in');
+      if (due === undefined || !isBack || node.arena.epoch() < view.epoch) continue;
+      this.#due.delete(incarnation);
+      // A write whose replica has died since is not stranded, and the slot's next leader is in doubt.
+      const isTold = (slot: number): boolean =>
+        this.#recorded.get(incarnation)?.has(slot) === true || damage.isReported(slot);
+      const untold = due.filter((slot) => !isTold(slot));
+      if (untold.length > 0) this.world.violation(`${node.name} has discarded writes of slot ${untold[0]}, unrecorded`);
+    }
+  }
+}
