@@ -35,6 +35,15 @@ const SAVES = {
     const session = Object.defineProperty(sessionOf('ada'), 'req', { value: {} });
     return () => store.set(id, session);
   },
+  'the save of a plain object': async () => () => store.set(id, sessionOf('ada')),
+  'the save of a plain object over a session': async () => {
+    await store.set(id, sessionOf('old'));
+    return () => store.set(id, sessionOf('ada'));
+  },
+  'the save of a plain object after a logout': async () => {
+    await store.destroy(id);
+    return () => store.set(id, sessionOf('ada'));
+  },
   'the save of a loaded session': async () => {
     await store.set(id, sessionOf('old'));
     const session = Object.assign((await store.get(id)) as object, { user: 'ada' });

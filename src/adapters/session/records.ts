@@ -138,12 +138,25 @@ export class SessionRecords {
 
   /** Stores a session whatever its id holds. `isIdNew`: any record that a repeat finds there is a later one. */
   create(id: string, draft: Draft, isIdNew: boolean): Promise<unknown> {
+    if (!isIdNew) return this.#inTurn(id, this.#overwriting(id, draft));
     let repeat: Attempt<unknown> | undefined;
     return this.#inTurn(id, (ack, deadline, mayHaveRun) => {
-      if (!mayHaveRun || !isIdNew) return this.#put(id, draft, optionsOf(ack, deadline.msLeft));
+      if (!mayHaveRun) return this.#put(id, draft, optionsOf(ack, deadline.msLeft));
       repeat ??= this.#updating(id, draft);
       return repeat(ack, deadline, mayHaveRun);
     });
+  }
+
+  /** Reads first, so that a repeat can tell a later save or logout from the record that it is to replace. */
+  #overwriting(id: string, draft: Draft): Attempt<unknown> {
+    let before: Stored | undefined;
+    return async (ack, deadline, mayHaveRun) => {
+      const stored = await this.#reread(id, deadline.msLeft);
+      if (!mayHaveRun) before = stored;
+      const isLater = stored !== undefined && stored.version > (before?.version ?? UNKNOWN_VERSION);
+      if (isLater) return this.#updating(id, draft, before)(ack, deadline, mayHaveRun);
+      return this.#put(id, draft, optionsOf(ack, deadline.msLeft));
+    };
   }
 
   /** Stores a session unless it has been destroyed. `known` saves a read. Resolves to whether it was stored before. */
@@ -152,7 +165,7 @@ export class SessionRecords {
   }
 
   #updating(id: string, draft: Draft, known?: Stored): Attempt<boolean> {
-    let replaced: Stored | undefined;
+    let replaced = known;
     return async (ack, deadline, mayHaveRun) => {
       for (let given = mayHaveRun ? undefined : known; ; given = undefined) {
         const stored = given ?? (await this.#reread(id, deadline.msLeft));
