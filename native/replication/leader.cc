@@ -111,6 +111,7 @@ bool Leader::hear(int32_t connection, const Reply& reply) {
   Link* link = linkOf(connection);
   if (link == nullptr || reply.id == 0 || !copies_.slots.isPossible(reply.epoch)) return false;
   epochHeard_ = std::max(epochHeard_, reply.epoch);
+  link->noteResponse(nowMs_);
   if (const std::optional<OwnRequest> request = link->endOwn(reply.id)) {
     // At once, because writes to these slots wait until this node knows that the other one leads them.
     if (request->handOverEpoch != 0 && statusOf(reply) == Status::OK) {

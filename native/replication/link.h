@@ -157,6 +157,9 @@ class Link {
     if (roundTripMs < shortestMs_ + CLEAR_MS) clearAtMs_ = nowMs;
     return roundTripMs - shortestMs_;
   }
+  // Any response counts. Those to stream batches are not measured, but writes may wait behind many of them.
+  void noteResponse(uint64_t nowMs) { heardAtMs_ = nowMs; }
+  uint64_t heardAtMs() const { return heardAtMs_; }
   uint64_t shortestMs() const { return shortestMs_; }
   // Whether one of the last two heartbeats, or a request since, has met no queue.
   bool isClear(uint64_t nowMs) const { return nowMs < clearAtMs_ + CLEAR_FOR_MS && !meter_.isStanding(nowMs); }
@@ -182,6 +185,7 @@ class Link {
   QueueMeter meter_;
   uint64_t shortestMs_ = UINT32_MAX;
   uint64_t clearAtMs_ = 0;
+  uint64_t heardAtMs_ = 0;
   bool hasOverflowed_ = false;
   WantedItems wanted_;
   std::deque<UnderWay> queue_;

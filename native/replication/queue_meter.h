@@ -37,7 +37,6 @@ class QueueMeter {
   // The caller knows of a queue that round trips do not show.
   void keepStanding(uint64_t nowMs) { standsUntilMs_ = nowMs + STANDS_MS; }
   bool isLate() const { return lowestLateMs_ != UINT64_MAX; }
-  uint64_t heardAtMs() const { return heardAtMs_; }
   // The bytes under way at which the queue is so long. Needs a measurement.
   size_t bytesFor(uint64_t queueMs) const { return bytes_ * (baseMs_ + queueMs) / (busyMs_ + 1); }
 

@@ -50,7 +50,7 @@ uint64_t lagMsOf(const Link& link, uint64_t nowMs) {
 
 // An idle link has nothing to acknowledge.
 uint64_t silenceMsOf(const Link& link, uint64_t nowMs) {
-  return std::min(nowMs - std::min(nowMs, link.meter().heardAtMs()), lagMsOf(link, nowMs));
+  return std::min(nowMs - std::min(nowMs, link.heardAtMs()), lagMsOf(link, nowMs));
 }
 
 // It would miss its deadline if it waited for a burst.

@@ -144,6 +144,23 @@ TEST("the excess of many jobs waits with them, so their forwarder is not paused"
   for (RedisClient& job : jobs) CHECK(job.replies() == Texts(100, "+OK"));
 }
 
+TEST("a copy that responds only to the batches before the writes slows their writer, and a silent one does not") {
+  for (const bool isSilent : {false, true}) {
+    Overrun mesh;
+    Leader& leader = mesh.host(1).engine.session().leader();
+    const int32_t connection = mesh.link(1, 2).here;
+    std::array<Reply, 4> responses;
+    for (Reply& response : responses) response.id = leader.beginOwn(connection, 100, 0);
+    HengeClient client = mesh.heavyClient();
+    for (const Reply& response : responses) {
+      mesh.pass(500);
+      if (!isSilent) CHECK(leader.hear(connection, response) && leader.takeReplies().size() == 1);
+    }
+    client.send(wire::set(2, mesh.key(0), PAGE));
+    CHECK_TEXT(client.heard(), isSilent ? responseText(2, Status::OK) : "");
+  }
+}
+
 TEST("a node that stops runs no deferred write") {
   Overrun mesh;
   HengeClient client = mesh.heavyClient();
