@@ -3,7 +3,9 @@
  * (Windows PowerShell's `>`), or Windows-1252, with any kind of line end.
  */
 import { isUtf8 } from 'node:buffer';
-import { closeSync, openSync, readSync, statSync } from 'node:fs';
+import { type BigIntStats, closeSync, createReadStream, openSync, readSync, statSync } from 'node:fs';
+import { open, stat } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
 
 /** The characters of Windows-1252's bytes 0x80 to 0x9f. Node 20's TextDecoder reads them as Latin-1. */
 const WINDOWS_1252 = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ';
@@ -11,23 +13,57 @@ const WINDOWS_1252 = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090
 /** Far more than any file of settings. It ends the reading of a log or a device that was named by mistake. */
 const FILE_BYTES_MAX = 16 * 2 ** 20;
 const BLOCK_BYTES = 65_536;
+const NOT_REGULAR = 'it is not a regular file';
+const UNREADABLE = 'unreadable';
 
 /** @throws Error if the file cannot be read, is too long, or is not text */
 export const readText = (path: string, bytesMax?: number): string => decodeText(readBounded(path, bytesMax));
 
 /** For a file that a running node reads again. A pipe in its place would block the node. @throws Error */
 export function readWatched(path: string, bytesMax: number): Buffer {
-  if (!statSync(path).isFile()) throw new Error('it is not a regular file');
+  if (!statSync(path).isFile()) throw new Error(NOT_REGULAR);
   return readBounded(path, bytesMax);
 }
 
-/** Changes when the file is written, replaced or removed, or gets other permissions. */
-export function stampOf(path: string): string {
+/** The same for a regular look. A disk that hangs must not block the event loop, and so the node's lease. */
+export async function readWatchedAsync(path: string, bytesMax: number): Promise<Buffer> {
+  if (!(await stat(path)).isFile()) throw new Error(NOT_REGULAR);
+  const bytes = await buffer(createReadStream(path, { end: bytesMax }));
+  if (bytes.length > bytesMax) throw new TooLongError(bytesMax);
+  return bytes;
+}
+
+/** Changes when a file is written, replaced or removed, or gets other permissions. */
+export const stampOf = (...paths: readonly string[]): string => paths.map(stampOfOne).join();
+
+/** Whether the files' stamp is another. If so, their disk has just responded. Never blocks, and never rejects. */
+export async function haveChanged(paths: readonly string[], stamp: string | undefined): Promise<boolean> {
+  const stamps: string[] = [];
+  // One by one, so that only one thread waits.
+  for (const path of paths) stamps.push(await stat(path, { bigint: true }).then(stampIn, () => UNREADABLE));
+  if (stamps.join() === stamp) return false;
+  for (const path of paths) await awaitDisk(path);
+  return true;
+}
+
+/** Lets another thread wait for the file's disk. The kernel may know attributes without it, so this reads a block. */
+export async function awaitDisk(path: string): Promise<void> {
   try {
-    const { ino, ctimeNs, size } = statSync(path, { bigint: true });
-    return `${ino} ${ctimeNs} ${size}`;
+    if (!(await stat(path)).isFile()) return;
+    await using file = await open(path);
+    await file.read();
   } catch {
-    return 'unreadable';
+    // The caller's own read reports it.
+  }
+}
+
+const stampIn = ({ ino, ctimeNs, size }: BigIntStats): string => `${ino} ${ctimeNs} ${size}`;
+
+function stampOfOne(path: string): string {
+  try {
+    return stampIn(statSync(path, { bigint: true }));
+  } catch {
+    return UNREADABLE;
   }
 }
 

@@ -224,6 +224,26 @@ test.skipIf(!hasHangingDisk)(
   },
 );
 
+test.skipIf(!hasHangingDisk)(
+  'a node keeps its lease while its quota file hangs, and the kernel still knows its attributes',
+  { timeout: TIMEOUT_MS },
+  async () => {
+    using folder = scratch();
+    using disk = await HangingDisk.mount(folder.path, '-o', 'attr_timeout=60,entry_timeout=60');
+    writeFileSync(`${disk.path}/quotas`, 'quotas: []');
+    await using node = await TestDaemon.start(folder.path, '--lease-ttl=1s', `--quota-file=${disk.path}/quotas`);
+    const leases = `${folder.path}/registry/.leases`;
+    const renewals = () =>
+      Math.max(...readdirSync(leases).map((name) => statSync(`${leases}/${name}`).mtimeMs / 1_000));
+    statSync(`${disk.path}/quotas`);
+    disk.hang();
+    const before = renewals();
+    await vi.waitFor(() => expect(renewals()).toBeGreaterThan(before + 20), TIMEOUT_MS / 2).finally(() => disk.goOn());
+    node.signal('SIGTERM');
+    expect(await node.ended).toBe(0);
+  },
+);
+
 test('a node replaces a worker although it cannot note the new one for the next daemon', {
   timeout: TIMEOUT_MS,
 }, async () => {

@@ -14,10 +14,11 @@ export class HangingDisk implements Disposable {
     private readonly server: ChildProcess,
   ) {}
 
-  static async mount(folder: string): Promise<HangingDisk> {
+  static async mount(folder: string, ...options: string[]): Promise<HangingDisk> {
     const path = `${folder}/disk`;
     for (const each of [path, `${path}.content`]) mkdirSync(each);
-    const disk = new HangingDisk(path, spawn('bindfs', ['-f', `${path}.content`, path], { stdio: 'ignore' }));
+    const words = ['-f', ...options, `${path}.content`, path];
+    const disk = new HangingDisk(path, spawn('bindfs', words, { stdio: 'ignore' }));
     while (statSync(path).dev === statSync(folder).dev) await sleep(10);
     return disk;
   }

@@ -7,7 +7,7 @@
 import { type StatsListener, unwatchFile, watchFile } from 'node:fs';
 import type { CertificateState, Validity } from '../../status/reports.js';
 import { type CertificateFiles, type CertificatePems, loadAddon, type NativeCertificates } from '../../store/index.js';
-import { stampOf } from '../../system/text-files.js';
+import { awaitDisk, haveChanged, stampOf } from '../../system/text-files.js';
 import { type Config, ConfigError } from '../config/config.js';
 import type { Logger } from '../log/log.js';
 import { readCertificateFiles } from './certificate-files.js';
@@ -81,9 +81,10 @@ export class Certificates {
     };
   }
 
-  /** Reads the files again if they have changed. */
-  look(): void {
-    if (this.#stamp !== this.#stampNow) this.renew();
+  /** Reads the files again if they have changed. Never rejects. */
+  async look(): Promise<void> {
+    // Another look may have read them meanwhile.
+    if ((await haveChanged(this.#paths, this.#stamp)) && this.#stamp !== this.#stampNow) this.renew();
   }
 
   /** Reads the files again. When they cannot be used, the certificates that were read before stay in use. */
@@ -95,7 +96,7 @@ export class Certificates {
       this.#adopt(readCertificateFiles(this.files));
       this.#whyNotRenewed = undefined;
     } catch (error) {
-      this.#retry ??= setTimeout(() => this.renew(), RETRY_MS_MAX).unref();
+      this.#retry ??= setTimeout(this.#tryAgain, RETRY_MS_MAX).unref();
       this.#whyNotRenewed = (error as Error).message;
       this.log.error({ event: 'certificates-refused', err: error }, 'the new certificates cannot be used');
       return;
@@ -150,13 +151,13 @@ export class Certificates {
     const why = whyInvalid(validity, nowMs);
     if (why === undefined) return;
     if (nowMs < validity.fromMs) {
-      this.#retry = setTimeout(() => this.renew(), Math.min(validity.fromMs - nowMs, RETRY_MS_MAX)).unref();
+      this.#retry = setTimeout(this.#tryAgain, Math.min(validity.fromMs - nowMs, RETRY_MS_MAX)).unref();
     }
     throw new Error(`${this.files.certificate}: ${why}`);
   }
 
   get #stampNow(): string {
-    return this.#paths.map(stampOf).join();
+    return stampOf(...this.#paths);
   }
 
   get #paths(): readonly string[] {
@@ -164,9 +165,14 @@ export class Certificates {
     return [certificate, key, authorities];
   }
 
+  readonly #tryAgain = async (): Promise<void> => {
+    for (const path of this.#paths) await awaitDisk(path);
+    this.renew();
+  };
+
   readonly #onChange: StatsListener = (now) => {
     // A file that is gone is about to be replaced.
-    if (now.ino !== 0) this.look();
+    if (now.ino !== 0) void this.look();
   };
 
   #tell(): void {

@@ -3,7 +3,7 @@ import { QUOTAS_MAX, type Quota, type QuotaLimit } from '../../cluster/index.js'
 import { pastedHint } from '../../formats/pasted.js';
 import { reasonOf } from '../../protocol/index.js';
 import { parseLimit, prefixText, whyImpossible, whyNoPrefix, whyTooMuch } from '../../status/quotas.js';
-import { decodeText, readWatched, TooLongError } from '../../system/text-files.js';
+import { decodeText, readWatchedAsync, TooLongError } from '../../system/text-files.js';
 import { ConfigError } from '../config/error.js';
 import { entriesIn, type FileEntry, SETTINGS_FILE_BYTES_MAX } from '../config/file.js';
 
@@ -16,10 +16,10 @@ export class QuotaFile {
   constructor(readonly path: string) {}
 
   /** @throws ConfigError */
-  read(): readonly Quota[] {
+  async read(): Promise<readonly Quota[]> {
     let text: string;
     try {
-      text = decodeText(readWatched(this.path, SETTINGS_FILE_BYTES_MAX));
+      text = decodeText(await readWatchedAsync(this.path, SETTINGS_FILE_BYTES_MAX));
     } catch (error) {
       throw this.#refusal(error, '');
     }

@@ -112,7 +112,7 @@ export class Quotas {
     if (this.#file === undefined || this.#isFollowingFile) return;
     this.#isFollowingFile = true;
     try {
-      const declared = this.#file.read();
+      const declared = await this.#file.read();
       this.#fileDoubt = declared.map(({ prefix }) => prefixDoubt(prefix)).find(Boolean);
       const isKept = ({ prefix, isDeclared }: Quota) => !isDeclared && !declared.some((one) => one.prefix === prefix);
       const change: Change = (before) => sorted([...before.filter(isKept), ...declared]);

@@ -2,10 +2,10 @@
  * Finds the files with which this node could not return after a restart. A running node keeps its last good users,
  * secret and certificates, so such a fault would otherwise show only when the node is down.
  */
-import { statSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import type { Registry } from '../../cluster/index.js';
 import type { FileFacts } from '../../status/health.js';
-import { stampOf } from '../../system/text-files.js';
+import { haveChanged, stampOf } from '../../system/text-files.js';
 import type { Certificates } from '../auth/certificates.js';
 import { secretsInFile } from '../auth/secret.js';
 import { readUsers, usersFingerprint } from '../auth/users-file.js';
@@ -24,34 +24,39 @@ interface Parts {
 export class RestartCheck {
   readonly facts: FileFacts = {};
   #usersStamp: string | undefined;
-  #secretLook: Promise<void> | undefined;
+  #looking: Promise<void> | undefined;
 
-  constructor(private readonly parts: Parts) {}
+  constructor(private readonly parts: Parts) {
+    if (parts.config.users !== undefined) this.#judgeUsers(parts.config.users);
+  }
 
-  /** Never rejects. */
+  /** Never rejects. While a disk hangs, one look waits for it in another thread. */
   look(): Promise<void> {
-    this.parts.certificates?.look();
-    this.#lookAtUsers();
-    this.#secretLook ??= this.#judgeSecret().then((why) => {
-      this.facts.whySecretRefused = why;
-      this.#secretLook = undefined;
+    this.#looking ??= this.#lookAtFiles().then(() => {
+      this.#looking = undefined;
     });
-    return this.#secretLook;
+    return this.#looking;
   }
 
   /** Looks first, since a script may have copied the files a moment ago. */
   async obstacle(hasPeers: boolean): Promise<string | undefined> {
+    await this.#looking;
     await this.look();
     const { whyNotRenewed, whyInvalid, whyUnfit } = this.parts.certificates?.state ?? {};
     const whyPeersRefuse = hasPeers ? (whyInvalid ?? whyUnfit) : undefined;
     return this.facts.whyUsersRefused ?? this.facts.whySecretRefused ?? whyNotRenewed ?? whyPeersRefuse;
   }
 
-  #lookAtUsers(): void {
-    const { users } = this.parts.config;
-    const stamp = users && stampOf(users);
-    if (users === undefined || stamp === this.#usersStamp) return;
-    this.#usersStamp = stamp;
+  async #lookAtFiles(): Promise<void> {
+    const { certificates, config } = this.parts;
+    await certificates?.look();
+    if (config.users !== undefined && (await haveChanged([config.users], this.#usersStamp)))
+      this.#judgeUsers(config.users);
+    this.facts.whySecretRefused = await this.#judgeSecret();
+  }
+
+  #judgeUsers(users: string): void {
+    this.#usersStamp = stampOf(users);
     try {
       this.facts.usersFingerprint = usersFingerprint(readUsers(users));
       this.facts.whyUsersRefused = undefined;
@@ -66,7 +71,7 @@ export class RestartCheck {
 
   async #judgeSecret(): Promise<string | undefined> {
     const { config, registry, running } = this.parts;
-    if (config.secretFile === undefined || isPipe(config.secretFile)) return undefined;
+    if (config.secretFile === undefined || (await isPipe(config.secretFile))) return undefined;
     try {
       const secrets = await secretsInFile(config.secretFile);
       if (running.every((secret) => secrets.includes(secret))) return undefined;
@@ -80,9 +85,9 @@ export class RestartCheck {
 }
 
 /** Reading a pipe again could wait for ever. */
-function isPipe(path: string): boolean {
+async function isPipe(path: string): Promise<boolean> {
   try {
-    return statSync(path).isFIFO();
+    return (await stat(path)).isFIFO();
   } catch {
     return false;
   }

@@ -69,7 +69,6 @@ import { boundedRetry } from '../registry/retry.js';
 import { WRITE_CHECK_LOOK_MS, WriteCheck } from '../registry/write-check.js';
 import type { Metrics } from '../telemetry/metrics.js';
 import { Commands } from './commands.js';
-import { DiskGate } from './disk-gate.js';
 import { Gates } from './gates.js';
 import { Health, hasPeers } from './health-monitor.js';
 import { OverloadMonitor } from './overload-monitor.js';
@@ -431,15 +430,11 @@ export class Daemon implements NodeState {
       this.#stalls.look(this.#adopted, this.#plane.alive.values(), performance.now());
       this.#lookAtValues();
     });
-    const { tlsCert, tlsKey, tlsCa, users, secretFile, quotaFile } = config;
-    const disks = new DiskGate([tlsCert, tlsKey, tlsCa, users, secretFile, quotaFile]);
     this.#registryBeat = new Beat(WRITE_CHECK_LOOK_MS, () => {
       void this.#writeCheck.look(this.#plane.member.hasLease);
       void this.#losses.flush();
-      void disks.pass(() => {
-        void this.#restartCheck.look();
-        void this.#quotas.followFile();
-      });
+      void this.#restartCheck.look();
+      void this.#quotas.followFile();
       void this.#renewalCheck?.look(
         [...this.#plane.records.memberRecords.values()].filter(({ name }) => this.#plane.alive.has(name)),
       );

@@ -5,9 +5,9 @@
  * If a parent process opened an IPC channel (`henge dev`, tests), the node reports over it when it is ready, and drains
  * when the parent ends.
  */
-import { open } from 'node:fs/promises';
 import { reasonOf } from '../../protocol/index.js';
 import { optimizeLater } from '../../system/compiler.js';
+import { awaitDisk } from '../../system/text-files.js';
 import { secretsInFile } from '../auth/secret.js';
 import { ConfigError, type ConfigInput, loadConfig } from '../config/config.js';
 import { hasLua, missingLua } from '../config/lua.js';
@@ -38,7 +38,7 @@ export async function runNode(input: ConfigInput): Promise<void> {
   process.on('SIGHUP', async () => {
     // Another thread waits for the disk of these files, if it hangs.
     const files = [configFile, config.tlsCert];
-    await Promise.allSettled(files.map((file) => file && warmUp(file)));
+    await Promise.all(files.map((file) => file && awaitDisk(file)));
     reloadLogLevel(lifetime.daemon, input, log);
     lifetime.daemon?.readCertificates();
   });
@@ -129,10 +129,4 @@ function reloadLogLevel(daemon: Daemon | undefined, input: ConfigInput, log: Log
   } catch (error) {
     log.error({ event: 'reload-failed', err: error }, 'the configuration cannot be read again; nothing changed');
   }
-}
-
-/** Reads only the beginning, since the file may have any size. */
-async function warmUp(path: string): Promise<void> {
-  await using file = await open(path);
-  await file.read();
 }

@@ -5,18 +5,18 @@ import { expect, test } from 'vitest';
 import { scratch } from '../../../rig/folders.js';
 import { QuotaFile } from '../../../src/daemon/membership/quota-file.js';
 
-function read(text: string) {
+async function read(text: string) {
   using folder = scratch();
   writeFileSync(join(folder.path, 'quotas.yaml'), text);
-  return new QuotaFile(join(folder.path, 'quotas.yaml')).read();
+  return await new QuotaFile(join(folder.path, 'quotas.yaml')).read();
 }
 
-test.for(['quotas:', 'quotas: []', '{ "quotas": null }'])('the file %j declares no quota', (text) => {
-  expect(read(text)).toEqual([]);
+test.for(['quotas:', 'quotas: []', '{ "quotas": null }'])('the file %j declares no quota', async (text) => {
+  expect(await read(text)).toEqual([]);
 });
 
-test('prefixes are taken letter by letter, and limits may be empty', () => {
-  expect(read('quotas:\n- { prefix: 007, min: 30%, max: }\n- prefix: https://a/\n  max:\u00a04096')).toEqual([
+test('prefixes are taken letter by letter, and limits may be empty', async () => {
+  expect(await read('quotas:\n- { prefix: 007, min: 30%, max: }\n- prefix: https://a/\n  max:\u00a04096')).toEqual([
     { prefix: '007', min: { share: 0.3 }, isDeclared: true },
     { prefix: 'https://a/', max: { bytes: 4_096 }, isDeclared: true },
   ]);
@@ -36,8 +36,8 @@ test.for([
   ['quotas: [{ prefix: a, min: 2%, Min: 3% }]', 'a key twice'],
   ['quotas:\n\u00a0\u00a0- prefix: a', 'line 2 has a no-break space'],
   ['quotas:\n  – prefix: a\n    min: 1%', 'line 2 has a typographic dash'],
-] as const)('the file %j is refused', ([text, why]) => {
-  expect(() => read(text)).toThrow(why);
+] as const)('the file %j is refused', async ([text, why]) => {
+  await expect(read(text)).rejects.toThrow(why);
 });
 
 function listOf(length: number, width = 0): string {
@@ -45,8 +45,9 @@ function listOf(length: number, width = 0): string {
   return `quotas:\n${prefixes.map((prefix) => `- { prefix: ${prefix}, max: 1% }\n`).join('')}`;
 }
 
-test('the longest list is read, and a longer file is refused unparsed', () => {
-  expect(read(`${'# a comment\n'.repeat(5_000)}${listOf(64, 200)}`)).toHaveLength(64);
-  expect(() => read(listOf(65))).toThrow('at most 64 quotas');
-  for (const count of [3_000, 30_000]) expect(() => read(listOf(count))).toThrow(/longer than.*at most 64 quotas/);
+test('the longest list is read, and a longer file is refused unparsed', async () => {
+  expect(await read(`${'# a comment\n'.repeat(5_000)}${listOf(64, 200)}`)).toHaveLength(64);
+  await expect(read(listOf(65))).rejects.toThrow('at most 64 quotas');
+  for (const count of [3_000, 30_000])
+    await expect(read(listOf(count))).rejects.toThrow(/longer than.*at most 64 quotas/);
 });
