@@ -91,6 +91,12 @@ export class Target {
     return unused.length > Limit.KEY_BYTES_MAX ? LAST_VERSION : this.traceOf(unused);
   }
 
+  /** The mark of the last clear that covers the key, even if it has a later tombstone; or else some floor. */
+  async clearOf(key: Key): Promise<Version> {
+    const longer = Buffer.concat([Buffer.from(key), UNUSED_PREFIX]);
+    return longer.length > Limit.KEY_BYTES_MAX ? LAST_VERSION : this.traceOf(longer);
+  }
+
   /** Resolves to the new version; undefined if the key no longer has the version `base`. `ttlMs` 0: for ever. */
   write(
     key: Key,

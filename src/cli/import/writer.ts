@@ -164,7 +164,7 @@ export class Writer {
     if (verdict === 'keep') {
       this.#noteCopy(entry, ledger.checksumOf(entry), LAPSED);
     } else if (!ledger.isConflict(entry)) {
-      const outcome = await (held.isPresent ? this.#replace(wish, held, races) : this.#create(wish, held));
+      const outcome = await (held.isPresent ? this.#replace(wish, held, races) : this.#create(wish, held, races));
       if (outcome !== 'conflict') return outcome;
       this.#yield(entry, held);
       this.#noteSource(wish);
@@ -260,14 +260,14 @@ export class Writer {
     return wish.item === undefined ? outcome : undefined;
   }
 
-  async #create(wish: Wish, held: Held): Promise<Outcome | undefined> {
+  async #create(wish: Wish, held: Held, races: number): Promise<Outcome | undefined> {
     const { ledger, target, isDryRun } = this.parts;
     const { entry, key, item } = wish;
     // A skipped key may be readable later, and must not count as new then.
     if (item === undefined) return wish.reading.kind === 'skipped' ? 'equal' : this.#agree(wish);
     const objection = await (ledger.checksumOf(entry) === NO_COPY
       ? this.#judgeNew(wish, held)
-      : this.#judgeLost(wish, held));
+      : this.#judgeLost(wish, held, races));
     if (objection !== undefined) return objection;
     if (isDryRun) return 'written';
     // The lease leaves a trace, which another attempt must not take for a sign that the old copy was deleted.
@@ -297,19 +297,30 @@ export class Writer {
   }
 
   /** Why a copy that Henge no longer has must not be made again; undefined if it may. */
-  async #judgeLost(wish: Wish, held: Held): Promise<Outcome | undefined> {
+  async #judgeLost(wish: Wish, held: Held, races: number): Promise<Outcome | undefined> {
     const { ledger, target, losses } = this.parts;
     const { entry, key } = wish;
     const own = ledger.versionOf(entry);
     const [trace, floor] = await Promise.all([target.traceOf(key), target.floorOf(key)]);
     if (isClearAfter(trace, own)) return 'conflict';
-    if (held.version > own) return ledger.intentOf(entry) === NO_INTENT ? 'conflict' : 'gone';
+    if (held.version > own && ledger.intentOf(entry) === NO_INTENT) return 'conflict';
+    if (held.version > own) return races > 0 ? this.#judgeMissed(wish, own) : 'gone';
     if (own === NO_VERSION || trace > own || floor > own) return 'gone';
     // The copy has left its ghost when it expired or was evicted.
     if (epochOfVersion(own) >= target.epoch) return trace === own ? undefined : 'gone';
     // A failover loses the last writes of a node, and a logout may be among them.
     if (this.#mayBeSession(wish)) return 'gone';
     return trace === own || (await losses.hasKeptCopies(epochOfVersion(own), target.epoch)) ? undefined : 'gone';
+  }
+
+  /**
+   * The copy was there a moment ago. A write that misses an evicted item leaves a short tombstone, which the lease tells
+   * from that of a delete. It would hide a clear, and a logout whose tombstone was lost.
+   */
+  async #judgeMissed(wish: Wish, own: Version): Promise<Outcome | undefined> {
+    const { target } = this.parts;
+    if (this.#mayBeSession(wish) || epochOfVersion(own) < target.epoch) return 'gone';
+    return isClearAfter(await target.clearOf(wish.key), own) ? 'conflict' : undefined;
   }
 
   #intend({ entry, item }: Wish): Promise<void> {
