@@ -43,8 +43,12 @@ uint32_t wrapperHashOf(const Record& record) {
 
 bool refusesTake(const Operation& take, const Record& record, char* out, OperationResult* result) {
   namespace Encoding = protocol::Encoding;
-  if (!hasWrapper(record.encoding())) return (record.encoding() & Encoding::KIND_MASK) >= Encoding::FRESH_UNTIL;
-  if (isKnownValid(take, record)) return false;
+  uint8_t inner = record.encoding();
+  const uint32_t wrapperBytes = hasWrapper(inner) ? wrapperBytesOf(record) : 0;
+  if (wrapperBytes > 0) record.copy(record.keyBytes() + wrapperBytes - 1, 1, reinterpret_cast<char*>(&inner));
+  // An app's class may fail to decode a marked value, which would then be lost. So the client reads it first.
+  if ((inner & Encoding::KIND_MASK) >= Encoding::MARKED) return true;
+  if (wrapperBytes == 0 || isKnownValid(take, record)) return false;
   describe(take, record, out, result);
   if (Unwrapped::of(result->encoding, {out, result->valueBytes}).encoding == Encoding::CHUNKED) *result = {};
   return true;

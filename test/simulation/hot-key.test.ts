@@ -143,6 +143,29 @@ it.for([
   expect(result).toBe(value);
 });
 
+it.for<WriteOptions & { tags?: string[] }>([{}, { tags: ['tag'] }])(
+  'takes of a busy key leave a value that their class cannot decode (%j)',
+  async (options) => {
+    using story = await storyWith({});
+    class Job {}
+    let isKnown = false;
+    const decode = (): Job => (isKnown ? new Job() : JSON.parse('of another release'));
+    story.connect({ classes: { Job: { type: Job, encode: () => 1, decode } } });
+    const { result } = await story.call(async (cache) => {
+      await cache.set('k', new Job(), options);
+      const takeOften = () =>
+        Promise.all([cache.touch('k', '1h'), ...[1, 2, 3].map(() => cache.take('k').catch(codeOf))]);
+      const refused = await takeOften();
+      isKnown = true;
+      return [refused, await takeOften()];
+    });
+    expect(result).toEqual([
+      [true, 'CORRUPT_VALUE', 'CORRUPT_VALUE', 'CORRUPT_VALUE'],
+      [true, new Job(), undefined, undefined],
+    ]);
+  },
+);
+
 it('hundreds of bulk calls on a crowded connection keep their order', async () => {
   using story = await storyWith({ nodes: 1, rf: 1 }, 1);
   story.connect({ inFlightMax: 64 });
