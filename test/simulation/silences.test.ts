@@ -160,6 +160,18 @@ describe('a write in flight to a dead machine', () => {
 });
 
 describe('a silent node', () => {
+  it.each([0, 1, 2])('fails no write behind a clear, although the client has not noticed it (node %i)', async (at) => {
+    using story = await begin();
+    story.connect({});
+    await story.getAll();
+    story.world.nodes[at]?.pause();
+    const write = (cache: Henge) => Promise.all([cache.clear(), ...KEYS.map((key) => cache.set(key, 'new'))]);
+    expect((await story.call(write)).result).toEqual([KEYS.length, ...KEYS.map(() => undefined)]);
+    story.world.nodes[at]?.resume();
+    await story.wait(5_000);
+    expect(await story.getAll()).toEqual(KEYS.map(() => 'new'));
+  });
+
   it.each([2, 3, 5])('of %i goes within 0.8 s, whatever the lease', async (nodes) => {
     using story = await begin({ nodes, ttlMs: 10_000 });
     const [first] = story.world.nodes as [SimNode];

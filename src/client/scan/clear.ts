@@ -7,6 +7,7 @@ import { Horizon, Opcode, RequestFlag, Status } from '../../protocol/index.js';
 import { abortError } from '../base/abort.js';
 import { HengeError, type HengeErrorCode } from '../base/errors.js';
 import { type FollowUp, Mark } from '../calls/call.js';
+import { rawDraft } from '../calls/request.js';
 import { spreadOf } from '../large/keys.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import { askForStep, nodesOf, type Step } from './walk.js';
@@ -17,6 +18,10 @@ const DELETED_AT = 16;
 const EXTRAS_BYTES = 16;
 /** The first step takes three round trips between nodes, and the client's own. */
 const MARK_ROUND_TRIPS = 4;
+/** The first node has this long to show that it responds, before the others are asked too. */
+const SIGN_MS = 100;
+/** On a longer link that sign would noticeably delay every clear, and the writes behind it. */
+const SIGN_ROUND_TRIP_MS_MAX = 5;
 
 export interface Clear extends Step {
   /** The level, as in the flags of a write, and the flags for other regions. */
@@ -103,11 +108,15 @@ const whyNotReady = ({ ackFlags }: Clear): [HengeErrorCode, string] =>
 
 /** Sends the first step to a node, and to another one if that node goes away meanwhile. */
 async function begin(router: RequestRouter, nodes: readonly string[], clear: Clear): Promise<[node: string, Progress]> {
-  const node = nodes.find((one) => !router.isSlow(one)) ?? nodes.find((one) => !isDoubtful(router, one)) ?? nodes[0];
+  const deadlineAt = router.now + (clear.markMs ?? clear.deadlineMs);
+  const quick = nodes.filter((one) => !router.isSlow(one));
+  const node =
+    (await respondingAmong(router, quick, deadlineAt)) ?? nodes.find((one) => !isDoubtful(router, one)) ?? nodes[0];
   if (node === undefined) throw nobodyPresent();
+  if (clear.signal?.aborted) throw abortError(clear.signal, false);
   const link = router.linkNamed(node);
   try {
-    return [node, await advance(router, node, { ...clear, deadlineMs: clear.markMs ?? clear.deadlineMs }, START)];
+    return [node, await advance(router, node, { ...clear, deadlineMs: msUntil(router, deadlineAt) }, START)];
   } catch (error) {
     const present = await nodesOf(router, clear.deadlineMs);
     // A node that has left and joined again has another link.
@@ -116,6 +125,31 @@ async function begin(router: RequestRouter, nodes: readonly string[], clear: Cle
     return begin(router, others, clear);
   }
 }
+
+/**
+ * A first step cannot be taken back from a node that has fallen silent: it might still run, and delete later writes.
+ * Those would wait for its whole deadline. So it goes to a node that has just responded, or else to the first one.
+ */
+async function respondingAmong(
+  router: RequestRouter,
+  nodes: readonly string[],
+  deadlineAt: number,
+): Promise<string | undefined> {
+  const [first] = nodes;
+  const roundTripMs = router.linkNamed(first ?? '')?.roundTrip.lastingMs ?? 0;
+  if (first === undefined || nodes.length === 1 || roundTripMs > SIGN_ROUND_TRIP_MS_MAX) return first;
+  const ask = async (node: string): Promise<string> => {
+    const draft = rawDraft(Opcode.NOOP, Math.min(SIGN_MS, msUntil(router, deadlineAt)));
+    draft.marks = Mark.SHORTENED;
+    await router.issueTo(node, draft);
+    return node;
+  };
+  // The step itself reports why no node responds.
+  return ask(first).catch(() => Promise.any(nodes.map(ask)).catch(() => first));
+}
+
+const msUntil = (router: RequestRouter, deadlineAt: number): number =>
+  Math.max(1, Math.ceil(router.msLeft(deadlineAt)));
 
 async function finish(router: RequestRouter, node: string, clear: Clear, from: Progress): Promise<number> {
   let progress = from;
