@@ -160,7 +160,7 @@ export const EXCUSES = {
     sentence: 'Invalidations reach another region later while a node or the link has a fault.',
   },
   regionGap: {
-    passes: 'a gap between regions after a reported loss, with too little room, or for a forgotten follower',
+    passes: 'a gap between regions for each loss, forgotten follower or later relay, and any for too little room',
     sentence: 'A region that cannot know what it missed clears the shared prefixes.',
   },
 } as const satisfies Readonly<Record<string, Excuse>>;

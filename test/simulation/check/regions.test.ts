@@ -1,6 +1,14 @@
 import { expect, test } from 'vitest';
 import { Excuses } from '../../support/excuses.js';
-import { type Change, checkGaps, checkRegions, checkReplays, type Hit, type LinkVersion } from './regions.js';
+import {
+  type Change,
+  checkGaps,
+  checkRegions,
+  checkReplays,
+  type GapCauses,
+  type Hit,
+  type LinkVersion,
+} from './regions.js';
 
 const CHANGE: Change = {
   ...{ region: 'eu', kind: 'change', name: 'shop:k', staleForMs: 0 },
@@ -70,7 +78,22 @@ test('a replayed delete needs a change in another region', () => {
   expect(checkReplays([us, eu], [eu])).toEqual(['eu deleted k, which no other region has changed']);
 });
 
-test('a gap needs a cause', () => {
-  const gaps = ['eu', 'asia'].map((origin) => ({ origin, follower: 'us', reason: 'full', atMs: 1 }));
-  expect(checkGaps(gaps, ({ origin }) => origin === 'eu')).toEqual(['us had a needless gap from asia at 1.000: full']);
+const LOST = 'it may have lost acknowledged writes';
+
+test.for<[string, Partial<GapCauses>, reason: string, needlessAtMs: number[]]>([
+  ['a gap needs a cause', {}, LOST, [10, 20]],
+  ['a loss explains one gap', { lossesAtMs: [5] }, LOST, [20]],
+  ['each loss explains a gap', { lossesAtMs: [5, 15] }, LOST, []],
+  ['a loss explains no earlier gap', { lossesAtMs: [15, 16] }, LOST, [10]],
+  ['a new relay may repeat a gap', { lossesAtMs: [5], relayStartsAtMs: [15] }, LOST, []],
+  ['a relay from before the loss may not', { lossesAtMs: [5], relayStartsAtMs: [1] }, LOST, [20]],
+  ['a relay alone explains no gap', { relayStartsAtMs: [1, 15] }, LOST, [10, 20]],
+  ['a lack of room explains its own gaps', { lacksRoom: true }, 'its log was full', []],
+  ['a lack of room explains no loss', { lacksRoom: true }, LOST, [10, 20]],
+])('%s', ([, given, reason, needlessAtMs]) => {
+  const gaps = [10, 20].map((atMs) => ({ origin: 'eu', follower: 'us', reason, atMs }));
+  const causes = { lossesAtMs: [], relayStartsAtMs: [], lacksRoom: false, ...given };
+  expect(checkGaps(gaps, () => causes, new Excuses())).toEqual(
+    needlessAtMs.map((atMs) => `us had a needless gap from eu at ${atMs}.000: ${reason}`),
+  );
 });

@@ -172,8 +172,31 @@ export interface Gap {
   readonly atMs: number;
 }
 
-/** `hasCause`: one of the causes that docs/operating/regions.md lists has occurred on the gap's link. */
-export const checkGaps = (gaps: readonly Gap[], hasCause: (gap: Gap) => boolean): Complaint[] =>
-  gaps
-    .filter((gap) => !hasCause(gap))
+/** The causes that docs/operating/regions.md lists, at both ends of a link. */
+export interface GapCauses {
+  /** A possible loss, or the origin forgot its follower. */
+  readonly lossesAtMs: readonly number[];
+  readonly relayStartsAtMs: readonly number[];
+  /** The log or the notes can overflow at any time. */
+  readonly lacksRoom: boolean;
+}
+
+const NOT_FOR_ROOM = /lost acknowledged writes|forgotten/;
+
+/** A loss explains one gap for each reason on a link. A relay that starts afterwards may repeat that gap once. */
+export function checkGaps(gaps: readonly Gap[], causesOf: (gap: Gap) => GapCauses, excuses: Excuses): Complaint[] {
+  const counts = new Map<string, number>();
+  const isExplained = (gap: Gap): boolean => {
+    const { lossesAtMs, relayStartsAtMs, lacksRoom } = causesOf(gap);
+    if (lacksRoom && !NOT_FOR_ROOM.test(gap.reason)) return true;
+    const kind = `${gap.origin} ${gap.follower} ${gap.reason}`;
+    const count = (counts.get(kind) ?? 0) + 1;
+    counts.set(kind, count);
+    const losses = lossesAtMs.filter((atMs) => atMs <= gap.atMs);
+    const repeats = relayStartsAtMs.filter((atMs) => Math.min(...losses) <= atMs && atMs <= gap.atMs);
+    return count <= losses.length + repeats.length;
+  };
+  return gaps
+    .filter((gap) => !excuses.allow('regionGap', isExplained(gap)))
     .map((gap) => `${gap.follower} had a needless gap from ${gap.origin} at ${gap.atMs.toFixed(3)}: ${gap.reason}`);
+}

@@ -47,8 +47,8 @@ export class Links {
     return this.#later.map((run) => ({ part: this.random.between(0, 0.7), run }));
   }
 
-  wasForgotten(origin: Region, follower: string): boolean {
-    return this.#operators.get(origin)?.forgotten.has(follower) === true;
+  forgottenAtMs(origin: Region, follower: string): number | undefined {
+    return this.#operators.get(origin)?.forgottenAtMs.get(follower);
   }
 
   #draw(hasLimit: boolean): LinkOptions {

@@ -20,7 +20,7 @@ export class Operator {
   /** Commands that have not succeeded yet. */
   open = 0;
   /** The regions that this one has tried to forget. */
-  readonly forgotten = new Set<string>();
+  readonly forgottenAtMs = new Map<string, number>();
   readonly #process: Process;
   /** By the origin's name: the last command for its link. */
   readonly #last = new Map<string, Promise<void>>();
@@ -57,7 +57,7 @@ export class Operator {
   }
 
   forget(follower: Region): void {
-    this.forgotten.add(follower.name);
+    this.forgottenAtMs.set(follower.name, this.region.world.schedule.nowMs);
     this.#command(follower, { kind: 'region-remove', name: follower.id }, () => {
       this.region.world.note(`${this.region.name} forgets ${follower.name}`);
       this.region.world.sometimes(true, 'a follower was forgotten');

@@ -119,6 +119,7 @@ export class Primary implements Desk {
   #startRelay({ news }: RelayBoot, { exited }: RelayEvents): RelayHandle {
     const { federation, region, node } = this.place;
     region.world.note(`${node.name} starts the relay`);
+    federation.ledger.relayStarts.push({ region: region.name, atMs: region.world.schedule.nowMs });
     const isSecond = [...region.desks.values()].some(({ hasRelay }) => hasRelay);
     region.world.sometimes(isSecond, 'two relays ran at once');
     const thread = new RelayThread(this.place, news);

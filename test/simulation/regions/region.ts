@@ -26,6 +26,7 @@ export interface Region {
 }
 
 export interface Ledger {
+  readonly relayStarts: { readonly region: string; readonly atMs: number }[];
   readonly links: LinkHistory[];
   readonly gaps: Gap[];
   /** The keys that relays have deleted. */

@@ -9,7 +9,7 @@ import { freshId } from '../../../src/regions/index.js';
 import { NOTE_PREFIX } from '../../../src/regions/keys.js';
 import { walkAll } from '../../../src/regions/walks.js';
 import { Excuses } from '../../support/excuses.js';
-import { checkGaps, checkRegions, checkReplays, type Gap } from '../check/regions.js';
+import { checkGaps, checkRegions, checkReplays, type Gap, type GapCauses } from '../check/regions.js';
 import { drawWorld, type RunResult, whyNotSettled } from '../run.js';
 import { replaceTimers } from '../world/application.js';
 import { Faults } from '../world/faults.js';
@@ -24,7 +24,7 @@ import { plant } from './mutations.js';
 import { Ocean } from './ocean.js';
 import { Primary } from './primary.js';
 import { foldSlots } from './process.js';
-import { type Federation, hasLostOnlyCopy, type Ledger, originOf, type Region } from './region.js';
+import { type Federation, type Ledger, originOf, type Region } from './region.js';
 import { Records, Workload } from './workload.js';
 import type { RegionsOptions } from './worlds.js';
 
@@ -54,7 +54,7 @@ export async function simulateRegions(options: RegionsOptions): Promise<RunResul
 class Run implements Federation {
   readonly schedule: Schedule;
   readonly regions: readonly Region[];
-  readonly ledger: Ledger = { links: [], gaps: [], replays: [] };
+  readonly ledger: Ledger = { links: [], gaps: [], replays: [], relayStarts: [] };
   areRelaysOff = false;
   readonly #random: Random;
   readonly #network: Network;
@@ -168,9 +168,7 @@ class Run implements Federation {
     await this.#quiet();
     for (const work of works) work.readAll();
     await this.#until(whyBusy);
-    this.#problems.push(
-      ...checkGaps(this.ledger.gaps, (gap) => this.#excuses.allow('regionGap', this.#hasCause(gap, links))),
-    );
+    this.#problems.push(...checkGaps(this.ledger.gaps, (gap) => this.#causesOf(gap, links), this.#excuses));
   }
 
   /** Waits until all changes have arrived, the logs are trimmed, and no note is left. */
@@ -217,13 +215,22 @@ class Run implements Federation {
     }
   }
 
-  #hasCause({ origin, follower }: Gap, links: Links): boolean {
+  #causesOf({ origin, follower }: Gap, links: Links): GapCauses {
     const ends = [origin, follower].map((name) => originOf(this, { name })) as [Region, Region];
-    const isStruck = ({ world }: Region): boolean =>
-      world.troubles.isAnySince(0) && world.reached.has('worker.possible-loss');
-    const hasLoss = ends.some((end) => isStruck(end) || hasLostOnlyCopy(end));
-    return (
-      this.options.lacks === 'log' || this.options.lacks === 'share' || hasLoss || links.wasForgotten(ends[0], follower)
-    );
+    const relayStarts = this.ledger.relayStarts.filter(({ region }) => region === origin || region === follower);
+    return {
+      lossesAtMs: [...ends.flatMap(lossesOf), links.forgottenAtMs(ends[0], follower) ?? []].flat(),
+      relayStartsAtMs: relayStarts.map(({ atMs }) => atMs),
+      lacksRoom: this.options.lacks === 'log' || this.options.lacks === 'share',
+    };
   }
+}
+
+/** When a struck region reported a possible loss, or lost an only copy. */
+function lossesOf({ world }: Region): number[] {
+  const reports = world.timeline.logs.filter(({ event }) => event === 'worker.possible-loss');
+  return [
+    ...(world.troubles.isAnySince(0) ? reports.map(({ beganMs }) => beganMs) : []),
+    ...(world.factors.least === 1 ? world.memoriesLostAtMs : []),
+  ];
 }

@@ -96,7 +96,7 @@ export class World implements SimWorld {
   #viewed: { readonly changes: number; readonly view: TopologyView } | undefined;
   #layout: Layout | undefined;
   #givenUpAtMs = Number.NEGATIVE_INFINITY;
-  #memoryLostAtMs = Number.NEGATIVE_INFINITY;
+  readonly memoriesLostAtMs: number[] = [];
   readonly #trace: Trace;
   /** The newest topology, even while the registry has lost it. */
   #topology: TopologyRecord;
@@ -195,12 +195,12 @@ export class World implements SimWorld {
 
   memoryLost(number: number): void {
     this.damage.noteLostArena(number);
-    this.#memoryLostAtMs = this.schedule.nowMs;
+    this.memoriesLostAtMs.push(this.schedule.nowMs);
   }
 
   /** Whether no memory was lost since that moment. */
   keptMemoriesSince(ms: number): boolean {
-    return this.#memoryLostAtMs < ms;
+    return (this.memoriesLostAtMs.at(-1) ?? Number.NEGATIVE_INFINITY) < ms;
   }
 
   /** Whether no member was given up since that moment. It drops its items if it returns. */
