@@ -85,23 +85,27 @@ const epochOf = ({ version }: Acknowledged): number => Number.parseInt(version.s
 
 const numberOf = ({ member }: World['nodes'][number]): number => member.number;
 
-/** The slots with an item that this node has stamped, and of which no other node has that version or a newer one. */
-export function loneSlotsOf({ nodes }: World, node: SimNode): number[] {
+/**
+ * The slots with an item that this node has stamped, and of which no other node has that version or a newer one. Keys
+ * with a `cleared` prefix do not count: a clear leaves no newer version.
+ */
+export function loneSlotsOf({ nodes }: World, node: SimNode, cleared: readonly Buffer[]): number[] {
   const others = nodes.filter((other) => other !== node && !other.hasLeft);
   const isLone = (slot: number): boolean =>
     [...walkThrough(node.walk, slot, 0)].some((bytes) =>
-      itemsIn(bytes).some(
-        (item) => item.stamper === node.member.number && !others.some(({ walk }) => holds(walk, { ...item, slot })),
-      ),
+      itemsIn(bytes)
+        .filter(({ stamper }) => stamper === node.member.number)
+        .filter(({ key }) => !cleared.some((prefix) => prefix.equals(key.subarray(0, prefix.length))))
+        .some(({ key, version }) => !others.some(({ walk }) => holds(walk, { key: String(key), slot, version }))),
     );
   return Array.from({ length: SLOTS }, (_, slot) => slot).filter(isLone);
 }
 
-function itemsIn(bytes: Buffer): { key: string; version: string; stamper: number }[] {
+function itemsIn(bytes: Buffer): { key: Buffer; version: string; stamper: number }[] {
   const items = [];
   for (let at = 0; at < bytes.length; at += bytes.readUInt32LE(at)) {
     if (bytes[at + RECORD.kind] !== KIND_ITEM) continue;
-    const key = bytes.toString('utf8', at + RECORD.key, at + RECORD.key + bytes.readUInt16LE(at + RECORD.keyBytes));
+    const key = bytes.subarray(at + RECORD.key, at + RECORD.key + bytes.readUInt16LE(at + RECORD.keyBytes));
     items.push({ key, version: versionAt(bytes, at), stamper: bytes.readUInt16LE(at + RECORD.node) });
   }
   return items;

@@ -13,6 +13,7 @@ export class Discards {
   /** By incarnation: the slots that the arena has reported, and those that it has yet to. */
   readonly #recorded = new Map<string, Set<number>>();
   readonly #due = new Map<string, readonly number[]>();
+  readonly #cleared: Buffer[] = [];
 
   constructor(private readonly world: World) {
     world.schedule.every(LOOK_MS, () => this.look());
@@ -25,7 +26,13 @@ export class Discards {
   /** A full node evicts, so another node may have had what it lacks. */
   noteGivenUp(node: SimNode): void {
     const { options, damage } = this.world;
-    if (options.rf > 1 && !options.isFull && !damage.hasClearStorm) this.expect(node, loneSlotsOf(this.world, node));
+    if (options.rf > 1 && !options.isFull && !damage.hasClearStorm)
+      this.expect(node, loneSlotsOf(this.world, node, this.#cleared));
+  }
+
+  /** An application begins to clear these keys. */
+  noteClear(prefix: Buffer): void {
+    this.#cleared.push(prefix);
   }
 
   /** The node is given up with writes in these slots that only it has. */
