@@ -148,7 +148,8 @@ export const PINNED: Readonly<Record<string, Pinned>> = {
     ],
   },
   'capped outbound, a returning node waits for the backlog of its former leader': {
-    seed: 167_332_188,
+    seed: 1,
+    wishes: { impairment: 'capped outbound', fault: 'kill', phase: 'before the demotion', target: 'another node' },
     sights: [during(lasting(takesOver(STRUCK), 1_100), BACKLOG)],
   },
   'demoted by hand, a full stand-in keeps its traces when the bypass ends': {

@@ -7,8 +7,8 @@
  * their first clear, since a later clear would hide that its keys had come back.
  */
 
-import { databasePrefixes } from '../../../src/client/base/reserved.js';
 import type { Random } from '../../../rig/random.js';
+import { databasePrefixes } from '../../../src/client/base/reserved.js';
 import type { AckLevel } from '../../../src/client/index.js';
 import type { Effect, Sighting } from '../check/erasures.js';
 import { type Ended, SimClient } from './client.js';
