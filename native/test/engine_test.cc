@@ -281,7 +281,7 @@ TEST("a worker is at rest when no request has come for a while, and nobody waits
   const int32_t client = server.client();
   CHECK(server.engine.isAtRest());
   server.engine.receive(client, set("key", 1, QUORUM));
-  for (uint32_t tick = 0; tick <= Engine::TICKS_BEFORE_REST; tick++) server.engine.tick();
+  for (uint32_t tick = 0; tick <= henge::Engine::TICKS_BEFORE_REST; tick++) server.engine.tick();
   CHECK(!server.engine.isAtRest());
   server.engine.settle();
   server.engine.receive(link, acknowledgement(1));
@@ -289,7 +289,7 @@ TEST("a worker is at rest when no request has come for a while, and nobody waits
   CHECK(server.engine.isAtRest());
   server.engine.receive(client, set("key", 2));
   CHECK(!server.engine.isAtRest());
-  for (uint32_t tick = 0; tick < Engine::TICKS_BEFORE_REST; tick++) server.engine.tick();
+  for (uint32_t tick = 0; tick < henge::Engine::TICKS_BEFORE_REST; tick++) server.engine.tick();
   CHECK(!server.engine.isAtRest());
   server.engine.tick();
   CHECK(server.engine.isAtRest());

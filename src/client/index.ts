@@ -45,7 +45,7 @@ export type {
   LoadingOptions,
   LoadOptions,
 } from './loading/options.js';
-export type { StandardSchema, TypeCheck } from './loading/validation.js';
+export type { StandardSchema, TypeCheck } from './loading/validator.js';
 export type { LockCounts } from './locks/locks.js';
 export type { HeldLock, Lock, LockHolder, LockOptions } from './locks/options.js';
 export type { NearCounts } from './near/near.js';

@@ -28,7 +28,7 @@ import type { Explanation } from '../explain/explanation.js';
 import type { ByteSource } from '../large/write-stream.js';
 import type { BatchLoader, Loader } from '../loading/loader.js';
 import type { GetOrSetManyOptions, GetOrSetOptions } from '../loading/options.js';
-import type { TypeCheck } from '../loading/validation.js';
+import type { TypeCheck } from '../loading/validator.js';
 import type { HeldLock, Lock, LockHolder, LockOptions } from '../locks/options.js';
 import type { ReadReport } from '../reading/counts.js';
 import type { ScanOptions } from '../scan/options.js';

@@ -26,13 +26,23 @@ import type { GetOptions } from '../tags/call-options.js';
 import { SET_OPTIONS } from '../tags/call-options.js';
 import type { TagRead } from '../tags/marker-read.js';
 import { beginsWith } from '../tags/options.js';
-import type { Filled } from './flight.js';
 import { itemTtlMsOf, type LoadSettings, type Task } from './options.js';
 import { copyOf, validate } from './validation.js';
 
 /** The parts of a client that getOrSet needs. */
 export interface LoadParts extends ReadParts {
   readonly settings: LoadSettings;
+}
+
+export interface Filled {
+  readonly value: unknown;
+  /** The value after the `validate` of the flight's own task. */
+  readonly output?: unknown;
+  /** As in Freshness. */
+  readonly plainBytes?: number;
+  readonly tagging?: Tagging | undefined;
+  /** The value is from this flight's loader, not from the cache. */
+  readonly isLoaded?: boolean;
 }
 
 /** A value that the caller cannot decode or does not accept is too stale for any use. */

@@ -15,7 +15,6 @@ import type { Key } from '../base/key.js';
 import { appNow } from '../base/moment.js';
 import { performance, setTimeout } from '../base/timers.js';
 import { type Lease, tokenOf } from '../calls/response.js';
-import type { Tagging } from '../codec/envelope.js';
 import type { Judged } from '../reading/value-resolver.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import { LoadTags } from '../tags/load-tags.js';
@@ -23,7 +22,7 @@ import type { TagRead } from '../tags/marker-read.js';
 import { parseTags } from '../tags/options.js';
 import type { Tags } from '../tags/tags.js';
 import type { Batched } from './batch.js';
-import type { FlightCache } from './flight-cache.js';
+import type { Filled, FlightCache } from './flight-cache.js';
 import type { Loader } from './loader.js';
 import { LoaderContext } from './loader-context.js';
 import { type LoaderRun, runLoader } from './loader-run.js';
@@ -76,17 +75,6 @@ export interface KeyRead {
   readonly sentBefore: number;
   /** The reads of the markers of the call's tags. */
   readonly markers: TagRead[] | undefined;
-}
-
-export interface Filled {
-  readonly value: unknown;
-  /** The value after the `validate` of the flight's own task. */
-  readonly output?: unknown;
-  /** As in Freshness. */
-  readonly plainBytes?: number;
-  readonly tagging?: Tagging | undefined;
-  /** The value is from this flight's loader, not from the cache. */
-  readonly isLoaded?: boolean;
 }
 
 /** The value, or the error of a read. Each caller handles that by its own `onCacheError`. */

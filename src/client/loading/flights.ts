@@ -37,7 +37,6 @@ import { judge } from '../tags/marker-read.js';
 import { parseTags } from '../tags/options.js';
 import { Backoff } from './backoff.js';
 import {
-  type Filled,
   Flight,
   type FlightBase,
   type KeyRead,
@@ -49,6 +48,7 @@ import {
   pause,
   WAIT_MS_MAX,
 } from './flight.js';
+import type { Filled } from './flight-cache.js';
 import { FlightCache, isUndecodable, type LoadParts, UNUSABLE } from './flight-cache.js';
 import { ID_MARK, idOf } from './ids.js';
 import { LastValues } from './last-values.js';

@@ -2,7 +2,7 @@
 
 import { LinkedMap } from '../base/linked-map.js';
 import { encodeValue, type ValueSettings } from '../codec/codec.js';
-import type { Filled } from './flight.js';
+import type { Filled } from './flight-cache.js';
 
 /** A value counts with its encoded size, before compression. */
 const LIMITS = { sizeMax: 1_000, bytesMax: 64 * 1_048_576 };

@@ -23,7 +23,7 @@ import type { TagOptions } from '../tags/options.js';
 import type { BatchEntry } from './batcher.js';
 import type { ListBulks } from './list-bulks.js';
 import type { BatchLoader, Loader } from './loader.js';
-import { checkValidator, type StandardSchema } from './validation.js';
+import { checkValidator, type StandardSchema } from './validator.js';
 
 /** Options of `getOrSet`. */
 export interface GetOrSetOptions<T = unknown> extends LoadOptions<T>, TagOptions {

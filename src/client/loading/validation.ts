@@ -7,26 +7,12 @@
 
 import { reasonOf } from '../../protocol/failure.js';
 import { abortable } from '../base/abort.js';
-import { shown } from '../base/arguments.js';
-import { HengeError, wrongArgument } from '../base/errors.js';
+import { HengeError } from '../base/errors.js';
 import { appNow } from '../base/moment.js';
 import { limitAppTime } from '../base/timers.js';
 import { decodeValue, encodeValue } from '../codec/codec.js';
 import type { GetOrSetManyOptions, LoadSettings, Task } from './options.js';
-
-/** A schema of zod, valibot or another library that follows version 1 of https://standardschema.dev. */
-export interface StandardSchema<Output = unknown> {
-  /** The part that all such libraries have in common. */
-  readonly '~standard': {
-    readonly validate: (value: unknown) => unknown;
-    readonly types?: { readonly output: Output } | undefined;
-  };
-}
-
-/** A check that also gives the value's type. */
-export type TypeCheck<T, Loaded = unknown> = StandardSchema<T> | ((value: Loaded) => value is Loaded & T);
-
-type Validator = StandardSchema | ((value: never) => unknown);
+import type { Validator } from './validator.js';
 
 interface Issue {
   readonly message: string;
@@ -35,12 +21,6 @@ interface Issue {
 
 /** The value for the caller, or why there is none. */
 export type Validation = { readonly output: unknown } | { readonly reason: string; readonly cause?: unknown };
-
-/** @throws HengeError INVALID_ARGUMENT */
-export function checkValidator(given: Validator): void {
-  if (typeof given === 'function' || typeof given?.['~standard']?.validate === 'function') return;
-  throw wrongArgument(`validate must be a function or a Standard Schema, not ${shown(given)}`);
-}
 
 /** The time that a validator may take, and what may end the wait for it sooner. */
 interface Limit {

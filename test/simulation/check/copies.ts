@@ -5,20 +5,10 @@
  */
 
 import { REPLICAS_MAX, ReplicaMark } from '../../../src/ring/index.js';
-import type { NativeWorker } from '../../../src/store/index.js';
-import { GEOMETRY, type SimNode, SLOTS } from '../world/node.js';
 import type { World } from '../world/world.js';
 import { mayBeLost } from './facts.js';
 import type { Complaint } from './history.js';
-
-/** Offsets in an item's record, as a walk returns it (protocol/spec.ts). */
-const RECORD = { kind: 4, time: 8, epoch: 16, node: 20, keyBytes: 40, key: 44 } as const;
-const KIND_ITEM = 0;
-const WALK_BYTES_MAX = 2 ** 20;
-const COUNTER_BITS = 16n;
-
-/** Undefined: the node has no worker that could read its memory. */
-type Walk = NativeWorker['collect'] | undefined;
+import { holds } from './memories.js';
 
 export interface Acknowledged {
   readonly key: string;
@@ -85,32 +75,6 @@ const epochOf = ({ version }: Acknowledged): number => Number.parseInt(version.s
 
 const numberOf = ({ member }: World['nodes'][number]): number => member.number;
 
-/**
- * The slots with an item that this node has stamped, and of which no other node has that version or a newer one. Keys
- * with a `cleared` prefix do not count: a clear leaves no newer version.
- */
-export function loneSlotsOf({ nodes }: World, node: SimNode, cleared: readonly Buffer[]): number[] {
-  const others = nodes.filter((other) => other !== node && !other.hasLeft);
-  const isLone = (slot: number): boolean =>
-    [...walkThrough(node.walk, slot, 0)].some((bytes) =>
-      itemsIn(bytes)
-        .filter(({ stamper }) => stamper === node.member.number)
-        .filter(({ key }) => !cleared.some((prefix) => prefix.equals(key.subarray(0, prefix.length))))
-        .some(({ key, version }) => !others.some(({ walk }) => holds(walk, { key: String(key), slot, version }))),
-    );
-  return Array.from({ length: SLOTS }, (_, slot) => slot).filter(isLone);
-}
-
-function itemsIn(bytes: Buffer): { key: Buffer; version: string; stamper: number }[] {
-  const items = [];
-  for (let at = 0; at < bytes.length; at += bytes.readUInt32LE(at)) {
-    if (bytes[at + RECORD.kind] !== KIND_ITEM) continue;
-    const key = bytes.subarray(at + RECORD.key, at + RECORD.key + bytes.readUInt16LE(at + RECORD.keyBytes));
-    items.push({ key, version: versionAt(bytes, at), stamper: bytes.readUInt16LE(at + RECORD.node) });
-  }
-  return items;
-}
-
 function nextReplicaSet({ layout }: World, slot: number): number[] {
   const { replicaSetOf, replicaSets, roles } = layout.installation;
   const from = (replicaSetOf[slot] as number) * REPLICAS_MAX;
@@ -119,41 +83,4 @@ function nextReplicaSet({ layout }: World, slot: number): number[] {
     if (((roles[at] as number) & ReplicaMark.NEXT) !== 0) replicaSet.push(replicaSets[at] as number);
   }
   return replicaSet;
-}
-
-/** Whether the memory has the write, a newer version of the key, or a delete that is newer than the write. */
-function holds(walk: Walk, { key, slot, version }: Pick<Acknowledged, 'key' | 'slot' | 'version'>): boolean {
-  if (walk === undefined) return true;
-  const sinceMs = Number(BigInt(`0x${version.slice(8, 24)}`) >> COUNTER_BITS);
-  for (const bytes of walkThrough(walk, slot, sinceMs)) if (isAmong(bytes, key, version)) return true;
-  return false;
-}
-
-function* walkThrough(walk: Walk, slot: number, sinceMs: number): Generator<Buffer> {
-  if (walk === undefined) return;
-  const { slotsPerSegment } = GEOMETRY;
-  const mask = 1 << (slot % slotsPerSegment);
-  let cursor = 0;
-  do {
-    const { bytes, next } = walk(Math.floor(slot / slotsPerSegment), mask, cursor, sinceMs, WALK_BYTES_MAX, false);
-    yield bytes;
-    cursor = next;
-  } while (cursor !== 0);
-}
-
-function isAmong(bytes: Buffer, key: string, version: string): boolean {
-  for (let at = 0; at < bytes.length; at += bytes.readUInt32LE(at)) {
-    const isItem = bytes[at + RECORD.kind] === KIND_ITEM;
-    const keyAt = at + RECORD.key;
-    const isOther = isItem && bytes.toString('utf8', keyAt, keyAt + bytes.readUInt16LE(at + RECORD.keyBytes)) !== key;
-    if (!isOther && versionAt(bytes, at) >= version) return true;
-  }
-  return false;
-}
-
-function versionAt(bytes: Buffer, at: number): string {
-  const hex = (value: bigint | number, digits: number): string => value.toString(16).padStart(digits, '0');
-  const { time, epoch, node } = RECORD;
-  const stamped = hex(bytes.readUInt32LE(at + epoch), 8) + hex(bytes.readBigUInt64LE(at + time), 16);
-  return stamped + hex(bytes.readUInt16LE(at + node), 4);
 }

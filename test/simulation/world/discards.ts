@@ -3,9 +3,10 @@
  * When a node is given up, its memory is compared with all others. When it is a member again with the same arena, each
  * slot in which it had such a write must be on record. A run without faults must record nothing.
  */
-import { loneSlotsOf } from '../check/copies.js';
+import { loneSlotsOf } from '../check/memories.js';
+import type { Damage } from './damage.js';
 import type { SimNode } from './node.js';
-import type { World } from './world.js';
+import type { Observed } from './troubles.js';
 
 const LOOK_MS = 100;
 
@@ -15,7 +16,7 @@ export class Discards {
   readonly #due = new Map<string, readonly number[]>();
   readonly #cleared: Buffer[] = [];
 
-  constructor(private readonly world: World) {
+  constructor(private readonly world: Observed & { readonly damage: Damage; readonly isQuiet: boolean }) {
     world.schedule.every(LOOK_MS, () => this.look());
   }
 
@@ -27,7 +28,7 @@ export class Discards {
   noteGivenUp(node: SimNode): void {
     const { options, damage } = this.world;
     if (options.rf > 1 && !options.isFull && !damage.hasClearStorm)
-      this.expect(node, loneSlotsOf(this.world, node, this.#cleared));
+      this.expect(node, loneSlotsOf(this.world.nodes, node, this.#cleared));
   }
 
   /** An application begins to clear these keys. */
