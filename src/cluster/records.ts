@@ -248,8 +248,8 @@ export const AliveRecord = z.object({
   unanswered: Names.exactOptional(),
   unheard: Names.exactOptional(),
   /**
-   * It wants to join, and not all present members have responded to its dials (control/ways-out.ts). Lists those that it
-   * failed to dial; empty while the first dials run.
+   * It wants to join, and not all present members have responded to its dials (control/ways-out.ts). Lists those
+   * that it failed to dial; empty while the first dials run.
    */
   undialled: Names.exactOptional(),
   /** The nodes that want to join and that it has dialled, and whether each has responded. */

@@ -7,9 +7,9 @@
  * A member that announces its stop rests at once. Others take over its slots, and ask it for the items that they lack
  * while it still lives. A member that restarts empty catches up like one that was away.
  *
- * A member is given up after its grace period, or when an operator removes it: the next members in its replica sets take
- * its place. While acknowledged writes may be missing, the coordinator waits for as long as the rejoin window, because
- * that member may have the only copy. With one copy of everything the rules are the same.
+ * A member is given up after its grace period, or when an operator removes it: the next members in its replica sets
+ * take its place. While acknowledged writes may be missing, the coordinator waits for as long as the rejoin window,
+ * because that member may have the only copy. With one copy of everything the rules are the same.
  */
 import { fitnessOf } from './admission.js';
 import { isBlocked } from './blockers.js';

@@ -74,7 +74,9 @@ function newsOf(
     return [info('member-resting', name, `is about to stop: other nodes lead its slots from epoch ${epoch} on`)];
   }
   if (state === 'away') {
-    const text = `FAILOVER: ${name} does not answer, or is cut off. Other nodes lead its slots since epoch ${epoch}. See to that node`;
+    const text =
+      `FAILOVER: ${name} does not answer, or is cut off. ` +
+      `Other nodes lead its slots since epoch ${epoch}. See to that node`;
     return [{ event: 'failover', level: 'warn', member: name, text }];
   }
   if (state === 'returning') {
