@@ -21,6 +21,7 @@ NAPI_MODULE_INIT() {
   henge::defineWorker(env);
   henge::defineTls(env, exports);
   henge::defineDescriptors(env, exports);
+  henge::defineExit(env, exports);
   henge::defineAllocation(env, exports);
   henge::defineFunction(env, exports, "loadLua", [](napi_env its, napi_callback_info) {
     return henge::makeValue(its, henge::lua::loadLibrary());

@@ -18,17 +18,19 @@ RUN npm run package \
   && npm install --prefix /henge --no-audit --no-fund ./dist-packages/henge-server-*.tgz
 
 FROM ${RUN_IMAGE}
-# Lua 5.1, for --scripts. A node runs without it, so an image with another package manager still builds.
-RUN if command -v apk; then apk add --no-cache lua5.1-libs; \
+# Lua 5.1 for --scripts, and tini for henge.sh. A node runs without them, so other package managers are no obstacle.
+RUN if command -v apk; then apk add --no-cache lua5.1-libs tini; \
   elif command -v apt-get; then \
-    apt-get update && apt-get install -y --no-install-recommends liblua5.1-0 && rm -rf /var/lib/apt/lists/*; \
-  else echo 'warning: --scripts needs the Lua 5.1 library in RUN_IMAGE' >&2; fi
+    apt-get update && apt-get install -y --no-install-recommends liblua5.1-0 tini && rm -rf /var/lib/apt/lists/*; \
+  else echo 'warning: RUN_IMAGE needs the Lua 5.1 library for --scripts, and tini or --init for an early stop' >&2; fi
 COPY --from=build /henge/node_modules /henge/node_modules
+# This folder precedes /usr/local/bin in the PATH, so the script also runs where a pod replaces the entry point.
+COPY deploy/container/henge.sh /usr/local/sbin/henge
 # Like /tmp, the home folder is open to whichever user the container runs as.
-RUN ln -s /henge/node_modules/henge-server/dist/cli/main.js /usr/local/bin/henge \
+RUN ln -s /henge/node_modules/henge-server/dist/cli/main.js /usr/local/bin/henge && chmod 755 /usr/local/sbin/henge \
   && mkdir -p /var/lib/henge && chown 1000:1000 /var/lib/henge && chmod 1777 /var/lib/henge
 USER 1000:1000
-# With HENGE_IN_CONTAINER, a node warns if it is left listening on loopback.
+# With HENGE_IN_CONTAINER, a node keeps its name on a volume, and warns if it is left listening on loopback.
 ENV HOME=/var/lib/henge NODE_ENV=production HENGE_IN_CONTAINER=true
 # 6379 is for Redis clients, with HENGE_REDIS=0.0.0.0:6379.
 EXPOSE 6379 7411 7480

@@ -314,6 +314,13 @@ napi_value examineLater(napi_env env, napi_callback_info info) {
   return promise;
 }
 
+napi_value ownerOfFile(napi_env env, napi_callback_info info) {
+  const Call call(env, info);
+  std::string path;
+  if (!call.at(0, "path").text(&path)) return nullptr;
+  return makeText(env, arenaOwner(path).c_str());
+}
+
 // attach(path) and takeOver(path).
 template <std::unique_ptr<Memory> (*Open)(const std::string&, Failure*)>
 napi_value openAt(napi_env env, napi_callback_info info) {
@@ -360,6 +367,7 @@ void defineArena(napi_env env, napi_value exports) {
   defineFunction(env, exports, "create", create);
   defineFunction(env, exports, "createLater", createLater);
   defineFunction(env, exports, "examineLater", examineLater);
+  defineFunction(env, exports, "arenaOwner", ownerOfFile);
   defineFunction(env, exports, "attach", openAt<Memory::attach>);
   defineFunction(env, exports, "takeOver", openAt<Memory::takeOver>);
 }

@@ -15,6 +15,7 @@ void defineArena(napi_env env, napi_value exports);
 void defineWorker(napi_env env);
 void defineTls(napi_env env, napi_value exports);
 void defineDescriptors(napi_env env, napi_value exports);
+void defineExit(napi_env env, napi_value exports);
 void defineAllocation(napi_env env, napi_value exports);
 
 // A new worker as a JavaScript object; nullptr after it has thrown.

@@ -1,5 +1,5 @@
 // What Node cannot do with descriptors: open a worker's own listening TCP socket, write without waiting, count the free
-// ones, and give back the memory of a file's empty pages.
+// ones, lock a file, and give back the memory of a file's empty pages.
 #include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -110,6 +110,14 @@ napi_value descriptors(napi_env env, napi_callback_info info) {
   return makeRecord(env, "limit, free", limit, std::min(free, most));
 }
 
+// False: another process holds the lock. A file system without locks has no holder.
+napi_value lockFile(napi_env env, napi_callback_info info) {
+  const Call call(env, info);
+  int descriptor = 0;
+  if (!call.at(0, "descriptor").integer(0, INT_MAX, &descriptor)) return nullptr;
+  return makeValue(env, flock(descriptor, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK);
+}
+
 // Turns blocks of zeros in a part of a file into holes, which read the same. False: the file is in use, or its file
 // system has no holes.
 bool punchZeros(int file, off_t from, off_t end) {
@@ -143,6 +151,7 @@ void defineDescriptors(napi_env env, napi_value exports) {
   defineFunction(env, exports, "listenTcp", listenTcp);
   defineFunction(env, exports, "writeNow", writeNow);
   defineFunction(env, exports, "descriptors", descriptors);
+  defineFunction(env, exports, "lockFile", lockFile);
   defineFunction(env, exports, "punchHoles", punchHoles);
 }
 

@@ -234,6 +234,18 @@ Finding examineArena(const MemoryOptions& options) {
   return finding;
 }
 
+std::string arenaOwner(const std::string& path) {
+  const MappedFile file(path);
+  const uint32_t layout = file.layout();
+  if (layout == 0) return "";
+  if (layout == FIRST_LAYOUT) {
+    const auto source = readLayout4(file.base, file.bytes);
+    return source == nullptr ? "" : source->nodeName;
+  }
+  const Constants* found = findConstants(file.base, file.bytes);
+  return found == nullptr ? "" : found->nodeName;
+}
+
 bool migrateArena(const MemoryOptions& options, Migration* migration, Failure* failure, bool mayCopy) {
   Constants wanted;
   if (!makeConstants(options, &wanted, failure)) return false;

@@ -31,4 +31,7 @@ struct Finding {
 // Changes nothing.
 Finding examineArena(const MemoryOptions& options);
 
+// The name of the node that made a file, which may be in use. Empty: it is no arena that this version can read.
+std::string arenaOwner(const std::string& path);
+
 }  // namespace henge

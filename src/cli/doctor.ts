@@ -14,6 +14,7 @@ import {
   Certificates,
   type Config,
   ConfigError,
+  findHttp,
   memoryRoom,
   NoGatewayError,
   openRegistry,
@@ -103,10 +104,14 @@ const MACHINE: readonly ((config: Config, options: Options) => Finding | Finding
       return { level: 'problem', text: 'the native store does not run here', remedy: (error as Error).message };
     }
   },
-  function room({ memory }) {
-    const { free } = memoryRoom();
-    const text = `--memory ${bytes(memory)}, ${bytes(free)} are free`;
-    return expected(memory <= free, text, 'Set a lower --memory, unless the node is already running here.');
+  async function room({ memory, http }) {
+    const { free, shared } = memoryRoom();
+    const isRunning = process.platform === 'linux' && (await findHttp()).some(({ port }) => port === http.port);
+    // An arena is shared memory.
+    const held = isRunning ? Math.min(shared, memory) : 0;
+    const ofNode = held > 0 ? ` beside the ${bytes(held)} of the running node` : '';
+    const text = `--memory ${bytes(memory)}, ${bytes(free)} are free${ofNode}`;
+    return expected(memory <= free + held, text, 'Set a lower --memory, unless the node is already running here.');
   },
   function swap() {
     const isSwapping = readFileSync('/proc/swaps', 'utf8').trim().split('\n').length > 1;

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import type { Command } from 'commander';
-import { findHttp } from '../daemon/index.js';
+import { findHttp, isInContainer } from '../daemon/index.js';
 import { formatHostPort, type HostPort } from '../formats/addresses.js';
 import { reasonOf } from '../protocol/index.js';
 import { examples, Failure } from './command.js';
@@ -16,7 +16,8 @@ export function define(command: Command): void {
 }
 
 async function check(only: string | undefined): Promise<void> {
-  const addresses = await findHttp(only);
+  // In the image, process 1 is the node's init.
+  const addresses = await findHttp(only === '1' && isInContainer(process.env) ? undefined : only);
   const place = only === undefined ? 'here' : `as process ${only}`;
   if (addresses.length === 0)
     throw new Failure(`No henge serve runs ${place}, as this user and from version 0.4.0 on.`);

@@ -500,6 +500,8 @@ export interface Addon extends NativeDescriptors {
   createLater(options: ArenaOptions): Promise<NativeArena>;
   /** Looks at `options.file` on another thread, and changes nothing. */
   examineLater(options: ArenaOptions): Promise<ArenaFinding>;
+  /** The name of the node that made a file, which may be in use. Empty: it is no arena that this version can read. */
+  arenaOwner(path: string): string;
   attach(path: string): NativeArena;
   /**
    * Attaches to a memory whose creator died, and takes the creator's part. Workers may be using the memory.
@@ -510,4 +512,6 @@ export interface Addon extends NativeDescriptors {
   certificates(files: CertificateFiles, pems: CertificatePems): NativeCertificates;
   /** Loads the system's Lua 5.1, or the file that HENGE_LUA_LIBRARY names. False: there is no such library. */
   loadLua(): boolean;
+  /** Ends this process after `ms`, whatever its threads wait for. */
+  exitWithin(ms: number, status: number): void;
 }

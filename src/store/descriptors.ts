@@ -17,6 +17,8 @@ export interface NativeDescriptors {
   writeNow(descriptor: number, bytes: Uint8Array): number;
   /** How many file descriptors this process may have, and how many are free, counted up to `most`. */
   descriptors(most: number): { readonly limit: number; readonly free: number };
+  /** Locks a file until the descriptor is closed. False: another process holds the lock. */
+  lockFile(descriptor: number): boolean;
   /** Frees the blocks of zeros in a part of a file, and locks it. False: it is in use, or cannot have holes. */
   punchHoles(descriptor: number, from: number, end: number): boolean;
   /** Allocates a part of a file in memory, on another thread. Resolves to the system's refusal, or to ''. */

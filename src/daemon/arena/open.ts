@@ -1,5 +1,8 @@
 /** The node's memory, if there is none to take over from a dead daemon (orphans.ts). */
+import { statfs } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import type { BaseMember, TopologyRecord } from '../../cluster/index.js';
+import { bytes } from '../../formats/wording.js';
 import { loadAddon, type NativeArena } from '../../store/index.js';
 import { type Config, ConfigError } from '../config/config.js';
 import { arenaValueBytesMaxOf } from '../config/value-limit.js';
@@ -44,7 +47,7 @@ export async function openMemory(config: Config, membership: ArenaOwner, log: Lo
   if (config.arena !== undefined) await clearUnusableArena({ ...options, file: config.arena, incarnation }, log);
   const startBytes = startBytesOf(config);
   const create = (copying: object) => loadAddon().createLater({ ...options, ...copying, startBytes });
-  const arena = await withinMemoryLimit(config, log, create).catch(refuseFile);
+  const arena = await withinMemoryLimit(config, log, create).catch((error) => explain(error, config));
   if (arena.migration !== undefined) {
     const { items, dropped } = arena.migration;
     const message = `arena migrated: ${items} items kept, ${dropped} dropped`;
@@ -53,9 +56,15 @@ export async function openMemory(config: Config, membership: ArenaOwner, log: Lo
   return arena;
 }
 
-/** A file that this version cannot read needs an operator: starting again would not help. */
-function refuseFile(error: NodeJS.ErrnoException): never {
-  throw error.code === 'NOT_AN_ARENA' ? new ConfigError(error.message) : error;
+async function explain(error: NodeJS.ErrnoException, { arena }: Config): Promise<never> {
+  // A file that this version cannot read needs an operator: starting again would not help.
+  if (error.code === 'NOT_AN_ARENA') throw new ConfigError(error.message);
+  if (arena === undefined || !error.message.includes('no room')) throw error;
+  const { blocks, bsize } = await statfs(dirname(arena)).catch(() => Promise.reject(error));
+  const larger = arena.startsWith('/dev/shm/') ? "raise the container's --shm-size" : 'make room there';
+  const size = `The file system of ${arena} has ${bytes(blocks * bsize)} in all`;
+  error.message = `${error.message.replace(/\.$/, '')}. ${size}: lower --memory, or ${larger}.`;
+  throw error;
 }
 
 /** Applies the settings that may differ between starts with the same arena, also to an adopted one. */

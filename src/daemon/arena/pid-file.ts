@@ -91,7 +91,8 @@ function folderFor(registry: string): { readonly folder: string; readonly obstac
     try {
       return { folder: made(join(location.path, '.nodes')) };
     } catch (cause) {
-      throw new ConfigError(`--registry ${registry}: ${(cause as Error).message}`);
+      const { code, message } = cause as NodeJS.ErrnoException;
+      throw new ConfigError(`--registry ${registry}: ${message}${code === 'EROFS' ? adviceFor(location.path) : ''}`);
     }
   }
   const user = process.getuid?.() ?? 0;
@@ -108,6 +109,12 @@ function folderFor(registry: string): { readonly folder: string; readonly obstac
     if (error instanceof ConfigError) throw error;
     return { folder: join(above, digest), obstacle: error as Error };
   }
+}
+
+/** For a registry on a read-only file system, as in a container with --read-only. */
+function adviceFor(folder: string): string {
+  const home = process.env.HOME;
+  return `; mount a volume or a tmpfs at ${home && folder.startsWith(`${home}/`) ? home : folder}`;
 }
 
 /** Makes the folder. The folder above may be open to everybody, so another user may have made it first. */

@@ -22,6 +22,7 @@ import { RF_MAX, WEIGHT_MAX } from '../../ring/index.js';
 import { IO_CHOICES } from '../../store/index.js';
 import { variableValue } from '../../system/environment.js';
 import { homeFolder } from '../../system/home.js';
+import { isInContainer } from './container.js';
 import { ConfigError } from './error.js';
 import { readConfigFile } from './file.js';
 import { memoryLimit, processorLimit, reachableAddress } from './machine.js';
@@ -174,7 +175,9 @@ type Spelling = OptionName | keyof typeof ALIASES;
 
 /** For each option its argument, if it takes one, and what `--help` says, in the order of `--help`. */
 const HELP: Readonly<Record<Spelling, string>> = {
-  name: "NAME  the node's name, its identity on the consistent hashing ring (default: the host's name)",
+  name:
+    "NAME  the node's name, its identity on the consistent hashing ring " +
+    "(default: the host's name; a container keeps its first one on its volume)",
   listen: 'HOST:PORT  data port; port 0: any free port (default: 127.0.0.1:7411)',
   advertise:
     'HOST:PORT  address of the data port for other machines ' +
@@ -313,7 +316,7 @@ export function loadConfig({ flags, environment }: ConfigInput): LoadedConfig {
   };
   checkNames(environment);
   checkTogether(config);
-  if (environment.HENGE_IN_CONTAINER === 'true' && !chosen.has('listen')) warnings.push(UNREACHABLE_CONTAINER);
+  if (isInContainer(environment) && !chosen.has('listen')) warnings.push(UNREACHABLE_CONTAINER);
   const reach = (option: 'listen' | 'http', told: 'advertise' | 'advertiseHttp') =>
     config[told] ? config[option] : reachable(config[option], config.insecure, warnAbout(flagOf(option)));
   const listeners = { listen: reach('listen', 'advertise'), http: reach('http', 'advertiseHttp') };

@@ -10,22 +10,28 @@ import { optimizeLater } from '../../system/compiler.js';
 import { awaitDisk } from '../../system/text-files.js';
 import { secretsInFile } from '../auth/secret.js';
 import { ConfigError, type ConfigInput, loadConfig } from '../config/config.js';
+import { isInContainer } from '../config/container.js';
 import { hasLua, missingLua } from '../config/lua.js';
+import { limitExit } from '../ipc/exit-limit.js';
 import { createLog, type Logger } from '../log/log.js';
 import { Timeline } from '../log/timeline.js';
 import { Daemon } from './daemon.js';
+import { nameOnVolume } from './volume-name.js';
 
 /** Resolves when the node serves. The process runs until it is told to end. @throws ConfigError for wrong settings */
 export async function runNode(input: ConfigInput): Promise<void> {
   // Each use of a disk that hangs occupies a thread of Node's pool, and the node's lease needs one. Node has 4.
   process.env.UV_THREADPOOL_SIZE ??= '16';
-  const { config, file: configFile, warnings } = loadConfig(input);
-  if (config.scripts && !hasLua()) throw missingLua();
+  const { config: given, sources, file: configFile, warnings } = loadConfig(input);
+  if (given.scripts && !hasLua()) throw missingLua();
+  const notes = [...warnings];
+  const isUnnamed = isInContainer(input.environment) && sources.name === 'default';
+  const config = isUnnamed ? { ...given, name: await nameOnVolume(given, (note) => notes.push(note)) } : given;
   optimizeLater();
   const timeline = new Timeline();
   const log = createLog({ node: config.name, pid: process.pid }, config.logLevel, timeline);
   const warn = (message: string): void => log.warn({ event: 'setting' }, message);
-  for (const warning of warnings) warn(warning);
+  for (const note of notes) warn(note);
   const die = (error: unknown): void => {
     log.fatal({ event: 'fatal', err: error }, `the node ends: ${reasonOf(error)}`);
     process.exit(1);
@@ -43,6 +49,7 @@ export async function runNode(input: ConfigInput): Promise<void> {
     lifetime.daemon?.readCertificates();
   });
   try {
+    limitExit();
     // The node itself reads the secret only when its registry has responded.
     if (config.secretFile !== undefined) await secretsInFile(config.secretFile, warn);
     const daemon = await Daemon.start(config, { log, timeline, stop: lifetime.stopStarting });

@@ -163,6 +163,7 @@ export class Supervisor {
   /** False: the death of a worker makes start() fail. */
   #isStarted = false;
   #isDraining = false;
+  #hasWarnedOfIo = false;
   restarts = 0;
   /** The counts of dead workers. */
   #past: WorkerReport = NO_REPORT;
@@ -283,6 +284,13 @@ export class Supervisor {
     });
   }
 
+  #warnOfFallback(io: string): void {
+    if (this.#boot.config.io !== 'io_uring' || io === 'io_uring' || this.#hasWarnedOfIo) return;
+    this.#hasWarnedOfIo = true;
+    const why = "the kernel is too old or forbids it, as a container's default seccomp profile does";
+    this.parts.log.warn({ event: 'setting', io }, `--io io_uring is not available, so the node uses ${io}: ${why}`);
+  }
+
   #fork(state: WorkerState): Worker {
     const worker = cluster.fork();
     state.worker = worker;
@@ -300,6 +308,7 @@ export class Supervisor {
         state.muteness = new Silence();
         const { io } = message;
         this.parts.log.info({ event: 'worker-ready', workerPid: worker.process.pid, io }, 'worker ready');
+        this.#warnOfFallback(io);
       } else if (message.kind === 'report') {
         state.report = message;
         state.traffic = message.traffic;

@@ -28,6 +28,7 @@ import { optimizeLater } from '../../system/compiler.js';
 import { Authenticator } from '../auth/authenticator.js';
 import { dialPeer, TlsFailure } from '../auth/peer-dial.js';
 import { missingLua } from '../config/lua.js';
+import { limitExit } from '../ipc/exit-limit.js';
 import { spoolLoss } from '../ipc/loss-spool.js';
 import type { FromWorker, LackingMembers, ToWorker, WorkerBoot } from '../ipc/messages.js';
 import { logClusterEvent } from '../log/cluster-events.js';
@@ -62,6 +63,7 @@ process.on('uncaughtException', fail);
 process.on('unhandledRejection', fail);
 
 surviveClosedTerminal();
+limitExit();
 optimizeLater();
 process.on('message', begin);
 tell({ kind: 'awake' });
