@@ -1,19 +1,21 @@
 # Three nodes with TLS, and etcd, on one machine. Start them from the root of a clone:
 #
-#   docker compose --file deploy/container/compose.yaml up --build --detach
+#   HENGE_COMMIT=$(git rev-parse HEAD) docker compose --file deploy/container/compose.yaml up --build --detach
 #   docker compose --file deploy/container/compose.yaml exec a henge status
 #
-# The dashboard is at http://127.0.0.1:7480/. Redis clients connect to port 7379 with TLS and a certificate:
-#
-#   docker compose --file deploy/container/compose.yaml exec -T a tar -C /identity -c ca.crt app.crt app.key | tar -x
-#   redis-cli -p 7379 --tls --cacert ca.crt --cert app.crt --key app.key ping
+# The dashboard is at http://127.0.0.1:7480/. Henge's clients connect to port 7411, and Redis clients to port 7379. Both
+# need TLS and a certificate: see docs/operating/deployment.md#compose.
 name: henge
 
 x-node: &node
   image: henge
+  # The service `identity` builds it.
+  pull_policy: never
   volumes: ['identity:/identity:ro']
   depends_on:
     identity: { condition: service_completed_successfully }
+    # Keeps etcd running until the nodes have stopped.
+    etcd: { condition: service_started }
   environment: &settings
     HENGE_LISTEN: 0.0.0.0:7411
     HENGE_MEMORY: 256mb
@@ -37,7 +39,7 @@ services:
   # Creates the cluster's secret and certificates at the first start.
   identity:
     image: henge
-    build: { context: ../.., dockerfile: deploy/container/Dockerfile }
+    build: { context: ../.., dockerfile: deploy/container/Dockerfile, args: [HENGE_COMMIT] }
     user: root
     volumes: ['identity:/identity']
     working_dir: /identity
@@ -46,7 +48,9 @@ services:
       - |
         test -f secret || { henge cert node --dir . && head -c 32 /dev/urandom | base64 >secret; }
         test -f app.crt || henge cert --client app --dir .
-        chown -R 1000 .
+        # Only root may read the authority's key, or replace it.
+        find . ! -name . ! -name ca.key -exec chown -h 1000 {} +
+        find . -maxdepth 1 '(' -name . -o -name ca.key ')' -exec chown 0:0 {} +
 
   etcd:
     image: quay.io/coreos/etcd:v3.5.21
@@ -62,7 +66,7 @@ services:
     # The dashboard has no password, so its port is published to this machine only.
     environment: { <<: *settings, HENGE_HTTP: '0.0.0.0:7480', HENGE_INSECURE: 'true' }
     # Redis clients get 7379, since a real Redis on this machine may have 6379.
-    ports: ['127.0.0.1:7480:7480', '127.0.0.1:7379:6379']
+    ports: ['127.0.0.1:7411:7411', '127.0.0.1:7480:7480', '127.0.0.1:7379:6379']
   b: { <<: *node, hostname: b }
   c: { <<: *node, hostname: c }
 

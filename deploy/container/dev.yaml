@@ -5,7 +5,7 @@ name: henge-dev
 
 services:
   dev:
-    build: { context: ../.., dockerfile: deploy/container/Dockerfile }
+    build: { context: ../.., dockerfile: deploy/container/Dockerfile, args: [HENGE_COMMIT] }
     command: [dev, --insecure]
     # The nodes ask for no password, so only this machine gets their ports. They advertise 127.0.0.1, so each port
     # needs the same number outside as inside.

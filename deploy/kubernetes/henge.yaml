@@ -99,7 +99,7 @@ spec:
           labelSelector: { matchLabels: { app.kubernetes.io/name: henge, app.kubernetes.io/instance: "henge" } }
       containers:
         - name: henge
-          image: henge:latest
+          image: henge
           # Copies are kept in different zones. Without a zone the machine is one, since it may run several pods.
           command: [sh, -c, 'export HENGE_ZONE="${HENGE_ZONE:-$MACHINE}"; exec henge serve']
           env:

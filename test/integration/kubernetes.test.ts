@@ -33,8 +33,18 @@ describe.skipIf(!hasKubernetes)('the Helm chart', { tags: ['smoke'] }, () => {
     ['henge.yaml', []],
     ['monitor.yaml', WITH_MONITOR],
   ])('gives the manifest %s', async (file, values) => {
-    const rendered = render('--show-only', `templates/${file}`, ...set(`settings.registry=${ETCD}`), ...values);
+    // kustomization.yaml replaces the image, so the manifest must not have the pull policy of the default one.
+    const common = set(`settings.registry=${ETCD}`, 'image=henge');
+    const rendered = render('--show-only', `templates/${file}`, ...common, ...values);
     await expect(rendered).toMatchFileSnapshot(join(MANIFESTS, file));
+  });
+
+  it.each([
+    [[], 'IfNotPresent'],
+    [['image=example.com/henge:latest'], undefined],
+    [['imagePullPolicy=Never'], 'Never'],
+  ])('with the values %j has the pull policy %s', (values, policy) => {
+    expect(podOf(statefulSetIn(render(...set(...values)))).imagePullPolicy).toBe(policy);
   });
 
   it('passes large numbers on as they are', () => {

@@ -19,6 +19,7 @@ interface Volume {
 }
 
 interface Container {
+  readonly imagePullPolicy?: string;
   readonly command: readonly [string, ...string[]];
   readonly env: readonly Variable[];
   readonly ports: readonly { readonly name: string; readonly containerPort: number }[];

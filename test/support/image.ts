@@ -6,7 +6,7 @@
  * itself it is a minimal Debian 12 from debootstrap, with only Node added, as in node:24-bookworm-slim.
  */
 import { execFile } from 'node:child_process';
-import { mkdirSync, readFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { scratch } from '../../rig/folders.js';
@@ -44,20 +44,24 @@ const BASES: Record<string, (root: string) => Promise<Pick<Image, 'env' | 'mount
     };
   },
   async 'docker.io/library/node:24-bookworm-slim'(root) {
-    const debian = await cachedRoot('bookworm', async (target) => {
-      // debootstrap fails in a path with a space.
-      using folder = scratch();
-      const made = join(folder.path, 'root');
-      await run('unshare', ['--mount', 'debootstrap', '--variant=minbase', 'bookworm', made, String(MIRROR)]);
-      await shell('rm "$1"/var/cache/apt/archives/*.deb; mv "$1" "$2"', made, target);
-    });
     const script = `cd "$1"; cp -a "$2/." .; cp /etc/hosts /etc/resolv.conf etc
       mkdir -p opt/node/bin opt/node/lib; cp "$3/bin/node" opt/node/bin; cp -a "$3"/lib/*.so* opt/node/lib
       ln -s /opt/node/bin/node usr/local/bin`;
-    await shell(script, root, debian, NODE_24);
+    await shell(script, root, await minimalDebian(), NODE_24);
     return { mounts: 'mount -t proc proc proc; mount --rbind /dev dev', env: { PATH } };
   },
 };
+
+/** The root folder of a minimal Debian 12. */
+export function minimalDebian(): Promise<string> {
+  return cachedRoot('bookworm', async (target) => {
+    // debootstrap fails in a path with a space.
+    using folder = scratch();
+    const made = join(folder.path, 'root');
+    await run('unshare', ['--mount', 'debootstrap', '--variant=minbase', 'bookworm', made, String(MIRROR)]);
+    await shell('rm "$1"/var/cache/apt/archives/*.deb; mv "$1" "$2"', made, target);
+  });
+}
 
 /** Builds the stages below `folder`, and returns the last one. */
 export async function buildImage(folder: string): Promise<Image> {
@@ -110,9 +114,10 @@ async function follow(image: Image, instruction: string, rest: string): Promise<
   }
 }
 
-/** Copies a folder of another stage, or of the clone without what .dockerignore names. */
+/** Copies a file, or a folder of another stage or of the clone without what .dockerignore names. */
 async function copy({ root, workdir }: Image, line: string): Promise<void> {
   const [, stage, source = '', target = ''] = /^(?:--from=(\w+) )?(\S+) (\S+)$/.exec(line) ?? [];
+  if (!stage && statSync(join(ROOT, source)).isFile()) return cpSync(join(ROOT, source), join(root, target));
   const ignored = stage ? [] : readFileSync(join(ROOT, '.dockerignore'), 'utf8').trim().split('\n');
   const excludes = ignored.map(
     (pattern) => `--exclude=${pattern.startsWith('**/') ? pattern.slice(3) : `./${pattern}`}`,

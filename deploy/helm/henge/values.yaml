@@ -1,6 +1,10 @@
 # The image that deploy/container/Dockerfile builds, in a registry that your machines can reach.
 image: henge:latest
 
+# Always, IfNotPresent or Never. Empty: Kubernetes pulls the tag `latest` at every start, and other tags if they are
+# missing. The default image is in no registry, so it gets IfNotPresent.
+imagePullPolicy: ''
+
 # Number of nodes. When you reduce it, the nodes that go first hand all their data over.
 replicas: 3
 
@@ -49,7 +53,7 @@ arena:
 redis: false
 
 # What a pod gets. The memory must be at least `settings.memory` and 512 MiB for each worker. A limit that is
-# not above `settings.memory` is refused.
+# not above `settings.memory` is refused. ../small.yaml has values for a trial on one small machine.
 resources: { requests: { cpu: 1, memory: 2Gi }, limits: { memory: 2Gi } }
 
 # Name of the Secret with the cluster's secret and certificates: secret, ca.crt, node.crt and node.key.

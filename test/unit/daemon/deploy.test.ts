@@ -1,5 +1,6 @@
 /** Nodes accept the settings in deploy/. */
 import { readdirSync, readFileSync } from 'node:fs';
+import { extname } from 'node:path';
 import { expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { loadConfig } from '../../../src/daemon/config/config.js';
@@ -9,7 +10,12 @@ type Environment = Record<string, string>;
 interface Compose {
   readonly services: Record<
     string,
-    { readonly hostname?: string; readonly environment?: Environment; readonly ports?: readonly string[] }
+    {
+      readonly hostname?: string;
+      readonly environment?: Environment;
+      readonly ports?: readonly string[];
+      readonly depends_on?: object;
+    }
   >;
 }
 
@@ -57,6 +63,25 @@ it.each([...inCompose, ['a pod', inKubernetes] as const])('%s has settings that 
 it("the compose file publishes a node's Redis port to this machine only", () => {
   const { config } = loadConfig({ flags: {}, environment: services.a?.environment ?? {} });
   expect(services.a?.ports).toContain(`127.0.0.1:7379:${config.redis?.port}`);
+});
+
+it("the compose file publishes a port for Henge's own client to this machine only", () => {
+  expect(services.a?.ports).toContain('127.0.0.1:7411:7411');
+});
+
+it.each(inCompose)('Compose stops etcd only after %s', (service) => {
+  expect(services[service]?.depends_on).toHaveProperty('etcd');
+});
+
+it.each(['app.key', 'certs/ca.key', 'henge.p12'])('neither git nor the image takes %s from a clone', (file) => {
+  const pattern = `*${extname(file)}`;
+  expect(readFileSync('.gitignore', 'utf8').split('\n')).toContain(pattern);
+  expect(readFileSync('.dockerignore', 'utf8').split('\n')).toContain(`**/${pattern}`);
+});
+
+it.each(['deployment', 'kubernetes'])('each build on the page %s gives the image its commit', (page) => {
+  const builds = readFileSync(`docs/operating/${page}.md`, 'utf8').match(/^.*docker (build|compose .*--build).*/gm);
+  expect(builds?.filter((line) => !line.includes('HENGE_COMMIT=$(git rev-parse HEAD)'))).toEqual([]);
 });
 
 it('the Helm chart uses each of its values', () => {

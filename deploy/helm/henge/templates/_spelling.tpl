@@ -7,9 +7,9 @@ the two kinds apart, nor name the value that was meant.
 {{- /* The keys of each mapping, and keys that other charts have for the same thing. */}}
 {{- define "henge.knownValues" }}
 "":
-  keys: [image, replicas, terminationGracePeriodSeconds, settings, quotas, registryRights, arena, redis, resources,
-    identity, tlsSecret, failureDomain, listenHost, pod, podLabels, podAnnotations, serviceMonitor, monitorLogin,
-    monitorLabels, monitorAnnotations, global, enabled, tags, exports]
+  keys: [image, imagePullPolicy, replicas, terminationGracePeriodSeconds, settings, quotas, registryRights, arena,
+    redis, resources, identity, tlsSecret, failureDomain, listenHost, pod, podLabels, podAnnotations,
+    serviceMonitor, monitorLogin, monitorLabels, monitorAnnotations, global, enabled, tags, exports]
   instead: { replicaCount: replicas, persistence: arena, memory: settings.memory, workers: settings.workers,
     rf: settings.rf, registry: settings.registry, trustLocal: settings.trustLocal, serviceMonitorLabels: monitorLabels,
     serviceMonitorAnnotations: monitorAnnotations }

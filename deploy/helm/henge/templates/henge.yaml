@@ -106,6 +106,9 @@ spec:
       containers:
         - name: {{ include "henge.containerName" . }}
           image: {{ .Values.image }}
+          {{- with .Values.imagePullPolicy | default (ternary "IfNotPresent" "" (eq (toString .Values.image) "henge:latest")) }}
+          imagePullPolicy: {{ . }}
+          {{- end }}
           # Copies are kept in different zones. Without a zone the machine is one, since it may run several pods.
           command: [sh, -c, 'export HENGE_ZONE="${HENGE_ZONE:-$MACHINE}"; exec henge serve']
           env:
