@@ -22,6 +22,8 @@ export interface ContainerOptions {
   /** Shell commands that run before the node, such as further mounts. */
   readonly setUp?: string;
   readonly environment?: Readonly<Record<string, string>>;
+  /** The `henge` command, by default today's. */
+  readonly main?: string;
   /** Further arguments of `henge serve`. */
   readonly words?: readonly string[];
 }
@@ -31,8 +33,9 @@ export class SmallContainer extends Daemon {
   readonly #errors: string;
 
   /** Starts `henge serve`, with `folder`/home as its home folder. Does not wait until it is ready. */
-  constructor(folder: string, { volume, hostname, setUp = '', environment, words = [] }: ContainerOptions = {}) {
+  constructor(folder: string, options: ContainerOptions = {}) {
     super();
+    const { volume, hostname, setUp = '', environment, main = MAIN, words = [] } = options;
     const id = randomBytes(32).toString('hex');
     const [own, home] = [join(folder, id), join(folder, 'home')];
     this.hostname = hostname ?? id.slice(0, 12);
@@ -43,7 +46,7 @@ export class SmallContainer extends Daemon {
       ${volume === undefined ? '' : 'mount --bind "$VOLUME" "$HOME"'}
       ${setUp}
       exec "$@" 2>"$OWN/errors"`;
-    const serve = [process.execPath, MAIN, 'serve', '--listen=127.0.0.1:0', '--http=127.0.0.1:0', ...SMALL, ...words];
+    const serve = [process.execPath, main, 'serve', '--listen=127.0.0.1:0', '--http=127.0.0.1:0', ...SMALL, ...words];
     const variables = { OWN: own, VOLUME: volume, HOME: home, HENGE_IN_CONTAINER: 'true', ...environment };
     this.spawn([...UNSHARE, 'sh', '-ec', script, 'sh', ...serve], variables);
   }
