@@ -2,13 +2,14 @@
  * Installs the servers, runtimes and old frameworks that a tier of tests runs. It is a process of its own, so that the
  * downloads go on while the addon compiles.
  *
- *   node scripts/programs.mjs [servers] [lua] [django] [runtimes] [frameworks]
+ *   node scripts/programs.mjs [servers] [lua] [django] [runtimes] [frameworks] [engines]
  */
 import { installFrameworks } from './frameworks.mjs';
 import {
   hasLuaLibrary,
   installDebianPackages,
   installDjango,
+  installEngines,
   installKernelHeaders,
   installKubernetes,
   installNodes,
@@ -24,6 +25,7 @@ const GROUPS = {
   django: [installDjango],
   runtimes: [installRuntimes, installKernelHeaders],
   frameworks: [installFrameworks],
+  engines: [installEngines],
 };
 
 const names = process.argv.slice(2);

@@ -56,6 +56,16 @@ export const TEST_PACKAGES = [
   },
 ];
 
+/** The same for the tests that run the image in Podman and under a kubelet, which need root. */
+const ENGINE_PACKAGES = [
+  ...['podman', 'runc', 'containerd', 'debootstrap', 'iptables', 'tini'].map((name) => ({ name, command: name })),
+  ...Object.entries({
+    netavark: '/usr/lib/podman/netavark',
+    'aardvark-dns': '/usr/lib/podman/aardvark-dns',
+    'containernetworking-plugins': '/usr/lib/cni/bridge',
+  }).map(([name, path]) => ({ name, isThere: () => existsSync(path) })),
+].map((entry) => ({ ...entry, uses: 'real containers' }));
+
 /** The same for `npm run check`. */
 export const CHECK_PACKAGES = [{ name: 'clang-tidy', command: 'clang-tidy', uses: 'lint of the native part' }];
 
@@ -138,6 +148,12 @@ export function programOf(runtime) {
 /** Installs helm, kubectl and an API server of Kubernetes below node_modules/. */
 export function installKubernetes() {
   installFromConda('kubernetes', 'bin/kube-apiserver', ['kubernetes-server', 'kubernetes-client', 'kubernetes-helm']);
+}
+
+/** Installs Podman and containerd into the system, and Docker's Compose below node_modules/. */
+export function installEngines() {
+  installDebianPackages(ENGINE_PACKAGES);
+  installFromConda('compose', 'bin/docker-compose', ['docker-compose=2']);
 }
 
 /** Installs Python with Django and redis-py below node_modules/. Debian 12's Django has no Redis backend. */

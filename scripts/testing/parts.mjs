@@ -32,6 +32,8 @@ const usesReleases = having(/RELEASES\b|\bFIRST_RELEASE\b/);
 const TOPICS = {
   // A part of its own, since its nine nodes and their clients need the machine.
   'open-loads': { names: /^release-loads/, releases: 'all' },
+  containers: { names: /^container-engine/, programs: ['engines'] },
+  kubelet: { names: /^chart-kubelet/, programs: ['engines'] },
   compatibility: { names: /release|migration|^(public-surface|feature-gate)/ },
   packages: { names: /^(install|packages|image|dev-container|native-build|demo|three-machines|init|systemd)/ },
   platforms: { names: /^(arm64|kernel-headers|runtimes|text|processor)/, programs: ['runtimes'] },
