@@ -1,5 +1,6 @@
 #include "stranded.h"
 
+#include "../store/provisional.h"
 #include "../store/usage/side_memory.h"
 
 namespace henge {
@@ -24,6 +25,14 @@ void noteDrop(const View& view, uint16_t slot) {
   if (!isStranded(view, slot)) return;
   view.side->header().discardedSlots.add(slot);
   setStranded(view, slot, false);
+}
+
+void noteReplaced(const View& view, uint16_t slot, const Record& record, const Version& by) {
+  const Version own = record.version();
+  if (own.epoch >= by.epoch || own.time <= by.time || own.node != view.nodeNumber) return;
+  if (isProvisional(own) || isProvisional(by)) return;
+  const bool isLease = record.kind() == RecordKind::TOMBSTONE && !isOfDelete(own, record.expiresAt(), 0);
+  if (!isLease) view.side->header().discardedSlots.add(slot);
 }
 
 // A slot without replicas is not marked: its next leader knows that it lacks writes, and reports that.

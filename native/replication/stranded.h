@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "../store/record.h"
 #include "../store/rings.h"
 
 namespace henge {
@@ -21,6 +22,9 @@ void setStranded(const View& view, uint16_t slot, bool isStranded);
 bool isStranded(const View& view, uint16_t slot);
 // Whoever drops a slot's items calls this.
 void noteDrop(const View& view, uint16_t slot);
+// A version from another node replaces this record. A later epoch wins even if its write was the earlier one, and then
+// this node's write is discarded too: a leader that had known of it would have stamped a later time.
+void noteReplaced(const View& view, uint16_t slot, const Record& record, const Version& by);
 
 // Decides, for a walk through the slots, in which of them no replica has all writes.
 class UnsharedWrites {

@@ -164,6 +164,22 @@ TEST("writes that another node has fetched are not reported") {
   CHECK(discardedOf(node).empty());
 }
 
+TEST("a former leader reports a write that loses against an earlier one of a later epoch") {
+  for (const bool isEarlier : {false, true}) {
+    CutOff node;
+    const View& view = node.memory->view();
+    const uint64_t nowMs = view.segments[view.segmentOf(static_cast<uint16_t>(node.slotOf("key")))].clock >> 16;
+    install(node, 3, 3, "2 3 1~");
+    Written theirs;
+    theirs.kind = protocol::ItemKind::ITEM;
+    theirs.key = "key";
+    theirs.value = "theirs";
+    theirs.version = Version{2, (isEarlier ? nowMs - 1 : nowMs + 1) << 16, 2};
+    CHECK(node.worker().intake().apply(theirs, 2, 3, nullptr) == Applied::APPLIED);
+    CHECK(discardedOf(node) == (isEarlier ? node.written() : std::vector<uint32_t>{}));
+  }
+}
+
 TEST("a leader without unreplicated writes reports nothing") {
   Node node(1);
   CHECK(node.install(1, 3, "1 2 3", true));

@@ -88,7 +88,7 @@ async function inGroups<T>(items: readonly T[], size: number, run: (group: T[]) 
 /** A missing key is deleted too, which ends the loads that are under way. */
 function remove({ vault: { cache, ack }, deadlineMs }: Attempt, key: Buffer): Promise<unknown> {
   const run = (): Promise<unknown> => cache.delete(key, { ack, local: true, deadlineMs });
-  return mayBeLocal(key) ? isLocal(cache, key).then((isSpared) => isSpared || run()) : run();
+  return mayBeLocal(key) ? isLocal({ cache, ack }, key).then((isSpared) => isSpared || run()) : run();
 }
 
 function invalidate({ vault: { cache }, deadlineMs }: Attempt, job: TagJob): Promise<void> {

@@ -152,7 +152,9 @@ it('loaders and counters at `one` do not replace the values of two paused nodes,
 });
 
 it('renewals and saves on a node that missed logouts and starts first do not undo them', async () => {
-  await using cluster = await new Cluster({ hasArenas: true, words: ['--rf=3'] }).bootstrap('abc');
+  await using cluster = await new Cluster({ hasArenas: true, words: ['--rf=3', '--suspect-after=1m'] }).bootstrap(
+    'abc',
+  );
   await using cache = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 30_000 });
   await cluster.isInSync();
   const store = new HengeSessionStore(cache);

@@ -162,7 +162,13 @@ describe('a cluster with one busy node', { timeout: TIMEOUT_MS }, () => {
 
 describe('a swap that is half done', { tags: ['slow'], timeout: TIMEOUT_MS }, () => {
   test.for(['a replica', 'the coordinator'])('ends and loses nothing if %s dies for good', async (role) => {
-    await using cluster = await TestCluster.start('abcd', '--rf=2', '--lease-ttl=3s', '--grace=2s');
+    await using cluster = await TestCluster.start(
+      'abcd',
+      '--rf=2',
+      '--lease-ttl=3s',
+      '--suspect-after=3s',
+      '--grace=2s',
+    );
     await cluster.isInSync();
     await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 5_000 });
     const nodes = [...'abcd'].map((name) => cluster.node(name));

@@ -27,27 +27,30 @@ const all = (value: unknown): unknown[] => KEYS.map(() => value);
 
 // The simulated registry is the same for all three. registry.test.ts holds the real ones to its contract.
 describe.for(['folder', 'etcd', "Kubernetes' API"])('with the lease of %s, writes resume in the stated time', (row) => {
-  const [ttlMs = 0, killedMs, silentMs, fencedMs] = timesOf(row);
+  const [ttlMs = 0, killedMs, silentMs, latestMs, fencedMs] = timesOf(row);
 
   it.for([
     { fate: 'killed', onPartition: 'serve', msMax: killedMs },
     { fate: 'silent', onPartition: 'serve', msMax: silentMs },
+    { fate: 'silent and not suspected', onPartition: 'serve', msMax: latestMs },
     { fate: 'silent', onPartition: 'fence', msMax: fencedMs },
     { fate: 'killed', onPartition: 'fence', msMax: fencedMs },
   ] as const)('after any node is $fate, with $onPartition', async ({ fate, onPartition, msMax }) => {
+    const suspectAfterMs = fate === 'silent and not suspected' ? Infinity : 300;
     for (const victim of [0, 1, 2]) {
-      using story = await Story.begin({ ttlMs, onPartition }, row.length + victim);
+      using story = await Story.begin({ ttlMs, onPartition, suspectAfterMs, olderNodes: 'none' }, row.length + victim);
       const node = story.world.nodes[victim] as SimNode;
+      // A repeat could not tell the first values from later writes, if they were of the same moment.
+      await story.wait(500);
       if (fate === 'killed') node.crash(true);
       else node.pause();
       const { result, tookMs } = await story.call(async (cache) => {
-        // A write that was sent to the lost node stays in doubt, so a read finds out first.
-        await cache.getMany(KEYS);
         await Promise.all(KEYS.map((key) => cache.set(key, 'new', { ack: 'quorum', ...LONG_TIMEOUT })));
         return cache.failoverMs;
       });
-      expect(result).toBe(onPartition === 'fence' ? fencedMs : silentMs);
-      expect(tookMs).toBeLessThanOrEqual(msMax ?? 0);
+      expect(result).toBe(onPartition === 'fence' ? fencedMs : latestMs);
+      // The page says "about" of the time to suspect a node.
+      expect(tookMs).toBeLessThanOrEqual((msMax ?? 0) * (fate === 'silent' && onPartition === 'serve' ? 1.2 : 1));
     }
   });
 });

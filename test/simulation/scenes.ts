@@ -28,6 +28,8 @@ import { OVERLOAD_SCENES } from './overload/plots.js';
 import { simulateOverload } from './overload/run.js';
 import { REDIS_FAILOVER_SEEDS, simulateRedisFailover } from './redis-failover.js';
 import { REDIS_WRITES_SEEDS, simulateRedisWrites } from './redis-writes.js';
+import { simulateRegions } from './regions/run.js';
+import { regionsWorldOf } from './regions/worlds.js';
 import { simulateRestarts } from './restarts/run.js';
 import { returnsPlotOf, STORIES } from './returns/plots.js';
 import { simulateReturns } from './returns/run.js';
@@ -241,6 +243,9 @@ const ALL: readonly Scene[] = [
   ),
   ...upTo(STOP_SEEDS).map(tookTurns),
   ...FOUND_RESTARTS.map((seed) => scene(`found: restarts, seed ${seed}`, () => simulateRestarts(seed), [FAILOVER])),
+  scene('found: a relay spares a session whose copies are away', () => simulateRegions(regionsWorldOf(864_293_143)), [
+    FAILOVER,
+  ]),
   ...FOUND_WITH_FEATURES.map((seed) => usual(`found: seed ${seed}`, worldOf(seed), CALLS)),
   usual(
     'found: a replica explains a cleared key as deleted, though its leader confirmed the miss',

@@ -93,7 +93,7 @@ export function waitingNodes(
     const fitness = state.change === undefined && !refusals.has(name) ? (fitnessOf(state, name) ?? 'fit') : 'fit';
     if (fitness === 'fit') return { name, obstacle: why === undefined ? null : `${name} cannot join: ${why}` };
     const silence = fitness === 'refused' ? 'connection refused' : (whySilent(name) ?? 'no answer');
-    return { name, obstacle: `cannot reach ${name} at ${address}: ${silence}` };
+    return { name, obstacle: `cannot reach ${name} at ${address}: ${silence}; it cannot join until that is mended` };
   });
 }
 

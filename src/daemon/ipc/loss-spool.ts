@@ -1,5 +1,6 @@
 /** Keeps losses in a file for the node's next daemon: those of orphaned workers, and of a stop without a registry. */
-import { appendFileSync, existsSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { z } from 'zod';
 
 const SpooledLoss = z.object({
@@ -11,8 +12,15 @@ const SpooledLoss = z.object({
 });
 type SpooledLoss = Readonly<z.infer<typeof SpooledLoss>>;
 
+/** A place that outlasts a stop: systemd removes the runtime folder, and a container keeps only its volume. */
+export function lastingSpoolOf(cluster: string, name: string): string | undefined {
+  const home = process.env.HOME;
+  return home ? join(home, '.henge', 'losses', `${cluster}-${name}`) : undefined;
+}
+
 /** @throws Error if the file cannot be written */
 export function spoolLoss(path: string, loss: SpooledLoss): void {
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   appendFileSync(path, `\n${JSON.stringify(loss)}`, { mode: 0o600 });
 }
 

@@ -22,7 +22,7 @@ import {
 } from '../../cluster/index.js';
 import { leaderFinder, SLOTS } from '../../ring/index.js';
 import type { NativeArena } from '../../store/index.js';
-import { spoolLoss, takeSpooledLosses } from '../ipc/loss-spool.js';
+import { lastingSpoolOf, spoolLoss, takeSpooledLosses } from '../ipc/loss-spool.js';
 import type { Asker } from '../ipc/messages.js';
 import { logClusterEvent } from '../log/cluster-events.js';
 import type { Logger } from '../log/log.js';
@@ -73,11 +73,10 @@ export class LossRecorder {
     void this.flush();
   }
 
-  /** Records what workers noticed while this node had no primary process. */
+  /** Records what an earlier daemon could not, and what workers noticed while this node had no primary process. */
   recordSpooled(path: string | undefined, cluster: string): void {
-    if (path === undefined) return;
     try {
-      for (const loss of takeSpooledLosses(path, cluster))
+      for (const loss of this.#spools(path, cluster).flatMap((spool) => takeSpooledLosses(spool, cluster)))
         this.record({ ...loss, doubtful: Uint8Array.from(loss.doubtful) });
     } catch (err) {
       this.parts.log.warn({ event: 'loss-unrecorded', err }, 'the losses that orphaned workers noticed cannot be read');
@@ -129,15 +128,17 @@ export class LossRecorder {
   /** Leaves what the registry does not take in a file, for the node's next start. Never rejects. */
   async close(path: string | undefined, cluster: string): Promise<void> {
     await this.flush();
-    if (path === undefined) return;
     const { plane, log } = this.parts;
-    try {
-      for (const { epoch, slots, doubtful, lostOn = [] } of this.#unwritten) {
-        const nodeNumbers = lostOn.flatMap((name) => plane.records.memberRecords.get(name)?.number ?? []);
-        spoolLoss(path, { cluster, epoch, slots, doubtful: [...doubtful], nodeNumbers });
+    for (const spool of this.#spools(path, cluster)) {
+      try {
+        for (const { epoch, slots, doubtful, lostOn = [] } of this.#unwritten) {
+          const nodeNumbers = lostOn.flatMap((name) => plane.records.memberRecords.get(name)?.number ?? []);
+          spoolLoss(spool, { cluster, epoch, slots, doubtful: [...doubtful], nodeNumbers });
+        }
+        return;
+      } catch (err) {
+        log.warn({ event: 'loss-unrecorded', err }, `a loss cannot be kept in ${spool} for the next start`);
       }
-    } catch (err) {
-      log.warn({ event: 'loss-unrecorded', err }, 'a loss cannot be kept for the next start');
     }
   }
 
@@ -160,6 +161,10 @@ export class LossRecorder {
     });
     const text = `${user ?? 'an operator'} at ${address}: the losses are acknowledged`;
     this.parts.log.info({ event: 'operator', kind: 'losses', user, address }, text);
+  }
+
+  #spools(runtime: string | undefined, cluster: string): string[] {
+    return [lastingSpoolOf(cluster, this.parts.self.name), runtime].filter((path) => path !== undefined);
   }
 
   #nameOf(number: number): string | undefined {

@@ -11,27 +11,32 @@ const COUNTER_BITS = 16n;
 /** Undefined: the node has no worker that could read its memory. */
 type Walk = NativeWorker['collect'] | undefined;
 
-interface Write {
+export interface Write {
   readonly key: string;
   readonly slot: number;
   readonly version: string;
 }
 
-/**
- * The slots with an item that this node has stamped, and of which no other node has that version or a newer one. Keys
- * with a `cleared` prefix do not count: a clear leaves no newer version.
- */
-export function loneSlotsOf(nodes: readonly SimNode[], node: SimNode, cleared: readonly Buffer[]): number[] {
-  const others = nodes.filter((other) => other !== node && !other.hasLeft);
-  const isLone = (slot: number): boolean =>
-    [...walkThrough(node.walk, slot, 0)].some((bytes) =>
-      itemsIn(bytes)
-        .filter(({ stamper }) => stamper === node.member.number)
-        .filter(({ key }) => !cleared.some((prefix) => prefix.equals(key.subarray(0, prefix.length))))
-        .some(({ key, version }) => !others.some(({ walk }) => holds(walk, { key: String(key), slot, version }))),
-    );
-  return Array.from({ length: SLOTS }, (_, slot) => slot).filter(isLone);
+/** The items that this node has stamped. Keys with a `cleared` prefix do not count: a clear leaves no newer version. */
+export function ownWritesOf(node: SimNode, cleared: readonly Buffer[]): Write[] {
+  return Array.from({ length: SLOTS }, (_, slot) =>
+    itemsOf(node, slot)
+      .filter(({ stamper }) => stamper === node.member.number)
+      .filter(({ key }) => !cleared.some((prefix) => prefix.equals(key.subarray(0, prefix.length))))
+      .map(({ key, version }) => ({ key: String(key), slot, version })),
+  ).flat();
 }
+
+/** The version of the key's item on this node. */
+export const versionOn = (node: SimNode, { key, slot }: Write): string | undefined =>
+  itemsOf(node, slot).find((item) => String(item.key) === key)?.version;
+
+/** Whether the first version wins by its epoch, although it was written before the second. */
+export const overrules = (winner: string, loser: string): boolean =>
+  winner > loser && winner.slice(8, 24) < loser.slice(8, 24);
+
+const itemsOf = ({ walk }: SimNode, slot: number): ReturnType<typeof itemsIn> =>
+  [...walkThrough(walk, slot, 0)].flatMap(itemsIn);
 
 function itemsIn(bytes: Buffer): { key: Buffer; version: string; stamper: number }[] {
   const items = [];

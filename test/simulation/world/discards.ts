@@ -1,9 +1,10 @@
 /**
  * A node that drops acknowledged writes which no other node has must say so (docs/internals/replication.md, rule 22).
  * When a node is given up, its memory is compared with all others. When it is a member again with the same arena, each
- * slot in which it had such a write must be on record. A run without faults must record nothing.
+ * slot in which it had such a write must be on record. So must a slot in which a returning node's write has lost
+ * against an earlier one. A run without faults must record nothing.
  */
-import { loneSlotsOf } from '../check/memories.js';
+import { holds, overrules, ownWritesOf, versionOn, type Write } from '../check/memories.js';
 import type { Damage } from './damage.js';
 import type { SimNode } from './node.js';
 import type { Observed } from './troubles.js';
@@ -14,6 +15,8 @@ export class Discards {
   /** By incarnation: the slots that the arena has reported, and those that it has yet to. */
   readonly #recorded = new Map<string, Set<number>>();
   readonly #due = new Map<string, readonly number[]>();
+  /** By incarnation: its own writes when it began to return. */
+  readonly #returned = new Map<string, readonly Write[]>();
   readonly #cleared: Buffer[] = [];
 
   constructor(private readonly world: Observed & { readonly damage: Damage; readonly isQuiet: boolean }) {
@@ -24,11 +27,15 @@ export class Discards {
     return this.#recorded.size > 0;
   }
 
-  /** A full node evicts, so another node may have had what it lacks. */
   noteGivenUp(node: SimNode): void {
-    const { options, damage } = this.world;
-    if (options.rf > 1 && !options.isFull && !damage.hasClearStorm)
-      this.expect(node, loneSlotsOf(this.world.nodes, node, this.#cleared));
+    const others = this.world.nodes.filter((other) => other !== node && !other.hasLeft);
+    const lone = this.#writesOf(node).filter((write) => !others.some(({ walk }) => holds(walk, write)));
+    this.#returned.delete(node.identity.incarnation);
+    this.expect(node, [...new Set(lone.map(({ slot }) => slot))]);
+  }
+
+  noteReturning(node: SimNode): void {
+    this.#returned.set(node.identity.incarnation, this.#writesOf(node));
   }
 
   /** An application begins to clear these keys. */
@@ -55,15 +62,26 @@ export class Discards {
     for (const node of nodes.filter(({ isUp }) => isUp)) {
       this.take(node);
       const { incarnation } = node.identity;
-      const due = this.#due.get(incarnation);
       const isBack = view.members.some(({ name, state }) => name === node.name && state === 'in');
-      if (due === undefined || !isBack || node.arena.epoch() < view.epoch) continue;
+      if (!isBack || node.arena.epoch() < view.epoch) continue;
+      const isOverruled = (write: Write): boolean => overrules(versionOn(node, write) ?? '', write.version);
+      const overruled = this.#returned.get(incarnation)?.filter(isOverruled) ?? [];
+      const due = [...(this.#due.get(incarnation) ?? []), ...overruled.map(({ slot }) => slot)];
+      this.world.sometimes(overruled.length > 0, 'a returning node lost a write to an earlier one');
       this.#due.delete(incarnation);
+      this.#returned.delete(incarnation);
       // A write whose replica has died since is not stranded, and the slot's next leader is in doubt.
       const isTold = (slot: number): boolean =>
         this.#recorded.get(incarnation)?.has(slot) === true || damage.isReported(slot);
       const untold = due.filter((slot) => !isTold(slot));
       if (untold.length > 0) this.world.violation(`${node.name} has discarded writes of slot ${untold[0]}, unrecorded`);
     }
+  }
+
+  /** Another node may have had a write and lack it now: if it is full, forgets clears, or replays another region's. */
+  #writesOf(node: SimNode): Write[] {
+    const { options, damage } = this.world;
+    const isJudged = options.rf > 1 && !options.isFull && !damage.hasClearStorm && options.region === undefined;
+    return isJudged ? ownWritesOf(node, this.#cleared) : [];
   }
 }

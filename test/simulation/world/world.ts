@@ -391,6 +391,8 @@ export class World implements SimWorld {
   #adopt(topology: TopologyRecord): void {
     for (const node of this.nodes) {
       const { name, member } = node;
+      if (topology.current.returning.includes(name) && !this.#topology.current.returning.includes(name))
+        this.discards.noteReturning(node);
       if (!topology.current.gone.includes(name) || this.#topology.current.gone.includes(name)) continue;
       this.#givenUpAtMs = this.schedule.nowMs;
       this.damage.noteGivenUp(member.number);

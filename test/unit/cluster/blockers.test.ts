@@ -161,9 +161,9 @@ test('the coordinator names the nodes that it refuses or does not reach', () => 
   const probed = { d: 'refused', e: 'unfit', f: 'unfit' } as const;
   const situation = { nonMembers: 'defgh', probed, reports: { a: { membersMax: 7 } } };
   expect(whyNotJoining(stateOf(situation), (name) => (name === 'e' ? 'wrong secret' : undefined))).toEqual([
-    'cannot reach d at d:1: connection refused',
-    'cannot reach e at e:1: wrong secret',
-    'cannot reach f at f:1: no answer',
+    'cannot reach d at d:1: connection refused; it cannot join until that is mended',
+    'cannot reach e at e:1: wrong secret; it cannot join until that is mended',
+    'cannot reach f at f:1: no answer; it cannot join until that is mended',
     expect.stringMatching(/^h cannot join: a has links for/),
   ]);
   expect(whyNotJoining(stateOf({ nonMembers: 'd', round: undefined }), () => undefined)).toEqual([]);
