@@ -314,8 +314,8 @@ export class Writer {
   }
 
   /**
-   * The copy was there a moment ago. A write that misses an evicted item leaves a short tombstone, which the lease tells
-   * from that of a delete. It would hide a clear, and a logout whose tombstone was lost.
+   * The copy was there a moment ago. A write that misses an evicted item leaves a short tombstone, which the lease
+   * tells from that of a delete. It would hide a clear, and a logout whose tombstone was lost.
    */
   async #judgeMissed(wish: Wish, own: Version): Promise<Outcome | undefined> {
     const { target } = this.parts;

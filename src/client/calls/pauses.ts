@@ -19,13 +19,16 @@ import { LAST_TRY_MS, RETRY_MS_LEFT_MIN } from './retry.js';
 /** Most requests that wait, as many as one node may have in flight. Further ones fail with QUEUE_FULL. */
 const PAUSED_MAX = 65_536;
 
+/** What a request needs that waits for another to ask: up to three round trips for each of them. */
+export const ASKED_ROUND_TRIPS = 6;
+
 export interface Refusal {
   /** Equal for requests that can ask for each other: it names the node and the kind of refusal. */
   readonly cause: string;
   readonly status: number;
   /** The time until the next request asks. Infinity: all wait for an epoch. */
   readonly delayMs: number;
-  /** The refusal has probably ended by then, so nobody asks, and all go. */
+  /** Nobody asks, and all go: the refusal has probably ended by then, or they have no time to wait for a response. */
   readonly isBrief: boolean;
   /** Fetches a newer topology that the refusal has named. The delay begins afterwards. */
   readonly learn?: (() => Promise<void>) | undefined;

@@ -26,7 +26,7 @@ import {
   type Resolve,
   ResultKind,
 } from '../calls/call.js';
-import { Pauses, type Refusal } from '../calls/pauses.js';
+import { ASKED_ROUND_TRIPS, Pauses, type Refusal } from '../calls/pauses.js';
 import type { Draft } from '../calls/request.js';
 import { requestError } from '../calls/request-error.js';
 import { deadlineError, errorOf, lostError, shedError, unsentError } from '../calls/response.js';
@@ -682,7 +682,8 @@ export class RequestRouter {
       const { link = this.#linkFor(call, slotOf(call.key)), epoch = 0 } = from ?? {};
       const learn = link && (() => this.#map.learn(epoch, link));
       const cause = `${link?.address} ${kind} ${epoch}`;
-      this.#pauses.add(call, { cause, status, delayMs, isBrief: isBrief(kind, call.attempts), learn });
+      const isPressed = this.msLeft(call.deadlineAt) < ASKED_ROUND_TRIPS * (link?.roundTrip.lastingMs ?? 0);
+      this.#pauses.add(call, { cause, status, delayMs, isBrief: isPressed || isBrief(kind, call.attempts), learn });
     }
   }
 
