@@ -100,7 +100,7 @@ describe.skipIf(obstacle !== undefined)('a container', { timeout: 2 * START_MS_M
 
   test('is unhealthy while its node hangs', async () => {
     const container = await start({ words: ['serve', '--workers=1'] });
-    container.signal('SIGSTOP');
+    container.pauseNode();
     expect(await container.checkHealth()).toEqual({ isHealthy: false, output: expect.stringContaining(':7480/livez') });
   });
 

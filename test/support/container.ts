@@ -71,6 +71,11 @@ export class Container implements AsyncDisposable {
     if (pid > 0) process.kill(pid, name);
   }
 
+  /** Makes the node hang. It is the child of the image's init. */
+  pauseNode(): void {
+    process.kill(Number.parseInt(readFileSync(`/proc/${this.#pid}/task/${this.#pid}/children`, 'utf8'), 10), 'SIGSTOP');
+  }
+
   async exitStatus(): Promise<unknown> {
     return (await this.#ended)[0];
   }

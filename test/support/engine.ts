@@ -13,7 +13,7 @@ import { Terminal } from './terminal.js';
 export const COMPOSE = join(ROOT, 'node_modules/.cache/compose/bin/docker-compose');
 const START_MS_MAX = 60_000;
 
-/** Removes all containers at the end, also if the tests are killed, and at first those of a machine that crashed. */
+/** Removes all containers when its input ends, and at first those of a run that was killed. */
 const SERVE = `
   clear() { podman rm --all --force --time 0; podman volume rm --all --force; podman network prune --force; }
   mount --make-rshared /
