@@ -14,7 +14,8 @@ const OF_APP = [
      kubectl get secret henge-client --output "go-template={{index .data \\"$file\\" | base64decode}}" >~/$file
    done`,
   'export HENGE_TLS_CA=~/ca.crt HENGE_TLS_CERT=~/tls.crt HENGE_TLS_KEY=~/tls.key HENGE_TLS_NAME=henge',
-  `export HENGE_SEEDS=$(kubectl get pods --output 'jsonpath={range .items[*]}{.status.podIP}:7411 {end}' | xargs | tr ' ' ,)`,
+  `seeds=$(kubectl get pods --output 'jsonpath={range .items[*]}{.status.podIP}:7411,{end}')`,
+  'export HENGE_SEEDS=$(echo "$seeds" | sed "s/,$//")',
 ];
 
 const obstacle = obstacleToEngine(...KUBELET_PROGRAMS);

@@ -107,7 +107,8 @@ describe.skipIf(obstacle !== undefined)('one container', { timeout: TEST_MS_MAX 
   test('under a memory limit evicts, and no process is killed', async () => {
     await start('--memory 512m --memory-swap 512m', '--workers 2');
     await run('head -c 750000 /dev/urandom | base64 -w 0 >~/value');
-    const fill = `for (let key = 0; key < 800; key++) await fetch('http://127.0.0.1:7480/v1/cache/' + key, { method: 'PUT', body })`;
+    const put = "await fetch('http://127.0.0.1:7480/v1/cache/' + key, { method: 'PUT', body })";
+    const fill = `for (let key = 0; key < 800; key++) ${put}`;
     await run(`node --input-type=module --eval "const body = fs.readFileSync('$HOME/value'); ${fill}"`);
 
     const { nodes } = JSON.parse(await run('henge status --json || true'));

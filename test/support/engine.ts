@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { vi } from 'vitest';
 import { scratch } from '../../rig/folders.js';
 import { type Keeper, startKeeper } from '../../rig/network/keeper.js';
+import { makeNamespace } from '../../rig/network/namespace.js';
 import { ROOT } from '../../rig/paths.js';
 import { PODMAN_VARIABLES } from './engine-image.js';
 import { Terminal } from './terminal.js';
@@ -16,6 +17,7 @@ const START_MS_MAX = 60_000;
 /** Removes all containers when its input ends, and at first those of a run that was killed. */
 const SERVE = `
   clear() { podman rm --all --force --time 0; podman volume rm --all --force; podman network prune --force; }
+  mkdir -p /run/containers; mount -t tmpfs tmpfs /run/containers
   mount --make-rshared /
   ip link set lo up
   clear >/dev/null
@@ -35,7 +37,7 @@ const DOCKER = `
 export class Engine implements AsyncDisposable {
   private constructor(
     readonly terminal: Terminal,
-    private readonly keeper: Keeper,
+    private readonly keepers: readonly Keeper[],
     private readonly folder: Disposable,
   ) {}
 
@@ -43,27 +45,18 @@ export class Engine implements AsyncDisposable {
     const folder = scratch();
     const socket = `unix://${folder.path}/api.sock`;
     const settings = Object.entries(PODMAN_VARIABLES).map((pair) => pair.join('='));
-    const keeper = await startKeeper(
-      'env',
-      ...settings,
-      'unshare',
-      '--net',
-      '--mount',
-      'sh',
-      '-c',
-      SERVE,
-      'sh',
-      socket,
-    );
+    const network = await makeNamespace();
+    const serve = [...network.launcher, 'unshare', '--mount', 'sh', '-c', SERVE, 'sh', socket];
+    const keeper = await startKeeper('env', ...settings, ...serve);
     const launcher = ['nsenter', `--target=${keeper.pid}`, '--net', '--mount', `--wd=${ROOT}`];
     const terminal = new Terminal(launcher, folder.path, { ...PODMAN_VARIABLES, DOCKER_HOST: socket });
     terminal.install('docker', DOCKER);
     await vi.waitFor(() => terminal.run('docker compose ls'), START_MS_MAX);
-    return new Engine(terminal, keeper, folder);
+    return new Engine(terminal, [keeper, network], folder);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.keeper.release();
+    for (const keeper of this.keepers) await keeper.release();
     this.folder[Symbol.dispose]();
   }
 }

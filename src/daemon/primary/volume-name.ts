@@ -3,7 +3,7 @@
  * and the registry on a volume know the node by its first name. So the name stays with the volume (name-files.ts).
  *
  * A node takes the first of these that no running node has: the name in its arena, a name on its volume, that of a
- * stopped member of the registry on its volume, and its host name. Releases up to 0.6.0 left only arenas and registries.
+ * stopped member of the registry on its volume, and its host name. Releases up to 0.6.0 wrote no name files.
  *
  * A copy of a volume never takes the original's name. A copy of a whole disk cannot be told from its original, and is
  * refused by the name's lease (membership/name-lease.ts).
