@@ -64,7 +64,7 @@ test('henge status gives the TLS error that keeps a node from joining', async ()
   const words = ['status', `--seeds=${cluster.node('a').address}`, `--tls-ca=${authority.file}`];
   await expect
     .poll(async () => (await henge(words)).stdout, POLL_TIMEOUT)
-    .toMatch(/cannot reach b at \S+ TLS: .*issuer/);
+    .toMatch(/b cannot join: .* \(TLS: .*(issuer|unknown ca).*certificates/);
 });
 
 const hasOpenssl = spawnSync('openssl', ['version']).status === 0;

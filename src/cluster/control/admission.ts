@@ -12,6 +12,8 @@ import { type ClusterInput, type ClusterState, isAmong, isAway, namesOf } from '
 import type { Fitness } from './failure.js';
 import { ADMISSION } from './ways-out.js';
 
+const DIAL_ADVICE = 'check firewalls, routes, proxies and certificates';
+
 /** A node that lives and wants to join, and that no epoch lists yet. */
 export interface WaitingNode {
   readonly name: string;
@@ -99,7 +101,7 @@ export function waitingNodes(
 
 function whyDialsFail(state: ClusterState, { name, address }: MemberRecord): string | undefined {
   const { alive, records } = state;
-  const advice = (why: string | undefined): string => `${why ? ` (${why})` : ''}; check firewalls, routes and proxies`;
+  const advice = (why: string | undefined): string => `${why ? ` (${why})` : ''}; ${DIAL_ADVICE}`;
   const failuresOf = (from: string): AliveRecord['dialFailures'] => alive.get(from)?.dialFailures;
   const { undialled = [] } = alive.get(name) ?? {};
   if (undialled.length > 0) {
