@@ -11,7 +11,6 @@ x-node: &node
   image: henge
   # The service `identity` builds it.
   pull_policy: never
-  volumes: ['identity:/identity:ro']
   depends_on:
     identity: { condition: service_completed_successfully }
     # Keeps etcd running until the nodes have stopped.
@@ -63,13 +62,18 @@ services:
   a:
     <<: *node
     hostname: a
+    # The node's own volume keeps the record of a loss if the node stops without etcd.
+    volumes: ['identity:/identity:ro', 'node-a:/var/lib/henge']
     # The dashboard has no password, so its port is published to this machine only.
     environment: { <<: *settings, HENGE_HTTP: '0.0.0.0:7480', HENGE_INSECURE: 'true' }
     # Redis clients get 7379, since a real Redis on this machine may have 6379.
     ports: ['127.0.0.1:7411:7411', '127.0.0.1:7480:7480', '127.0.0.1:7379:6379']
-  b: { <<: *node, hostname: b }
-  c: { <<: *node, hostname: c }
+  b: { <<: *node, hostname: b, volumes: ['identity:/identity:ro', 'node-b:/var/lib/henge'] }
+  c: { <<: *node, hostname: c, volumes: ['identity:/identity:ro', 'node-c:/var/lib/henge'] }
 
 volumes:
   identity:
   etcd:
+  node-a:
+  node-b:
+  node-c:

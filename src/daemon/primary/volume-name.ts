@@ -42,7 +42,8 @@ export async function nameOnVolume(config: Config, warn: (message: string) => vo
     return await claimAny(files, hasRegistry, config);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
-    warn(`the node cannot keep its name on its volume, so give it a --name: ${(error as Error).message}`);
+    const advice = `let user ${process.getuid?.()} write there, or give it a --name`;
+    warn(`the node cannot keep its name on its volume, so ${advice}: ${(error as Error).message}`);
     return owner ?? config.name;
   }
 }
@@ -93,6 +94,6 @@ async function stoppedMembers(config: Config, known: readonly string[]): Promise
 
 const refusalOfCopy = ({ folder }: NameFiles, name: string): ConfigError =>
   new ConfigError(
-    `${dirname(folder)} is a copy from the volume of node ${name}. If it replaces that node, add --name ${name}; ` +
-      'for another node, start with an empty volume',
+    `${dirname(folder)} is a copy from the volume of node ${name}. If it replaces that node, ` +
+      `add --name ${name} from now on; for another node, start with an empty volume`,
   );

@@ -153,7 +153,8 @@ test('a node that has not dialled the members does not join, and is named once i
   const state = stateOf({ nonMembers: 'def', reports: { d: { undialled: [] }, e: { undialled: ['a', 'b'] } } });
   expect(queuedChanges(state)).toEqual(['f is to join']);
   expect(whyNotJoining(state, () => undefined)).toEqual([
-    'e cannot join: it cannot open connections to a at a:1, b at b:1; check firewalls, routes, proxies and certificates',
+    'e cannot join: it cannot open connections to a at a:1, b at b:1; ' +
+      'check firewalls, routes, proxies and certificates',
   ]);
 });
 
