@@ -13,6 +13,8 @@ import type { RequestRouter } from '../routing/request-router.js';
 /** On the steady clock this is at least seven iterations of the event loop, more than any write needs. */
 export const STALLED_MS = 100;
 const STALLED_ROUND_TRIPS = 4;
+/** The longer refusals have lasted, the more writes go at their end, and delay a read that is sent then. */
+const LAST_TRY_SHARE = 0.2;
 
 /** A read's wait. */
 export interface Wait {
@@ -28,8 +30,9 @@ export const stalledMsOf = (router: RequestRouter, key: Key): number =>
 export function isStalled(router: RequestRouter, key: Key, { steadySinceMs, deadlineMs, msLeft }: Wait): boolean {
   // An overload may pass, and refusals usually end with a hand-over. So the read waits for those while it has time.
   const isLate = 2 * msLeft <= deadlineMs;
+  const isLastTry = msLeft <= Math.max(LAST_TRY_MS, LAST_TRY_SHARE * deadlineMs);
   const hasTrouble =
-    router.hasLostNode || (isLate && (router.hasOverloadedNode || (msLeft <= LAST_TRY_MS && router.hasRefusingNode)));
+    router.hasLostNode || (isLate && (router.hasOverloadedNode || (isLastTry && router.hasRefusingNode)));
   return (
     hasTrouble && router.steadyAt(router.now) - steadySinceMs >= Math.min(stalledMsOf(router, key), deadlineMs / 2)
   );
