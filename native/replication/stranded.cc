@@ -27,10 +27,10 @@ void noteDrop(const View& view, uint16_t slot) {
   setStranded(view, slot, false);
 }
 
-void noteReplaced(const View& view, uint16_t slot, const Record& record, const Version& by) {
+void noteReplaced(const View& view, uint16_t slot, const Record& record, const Version& by, const PeerStatus& peers) {
   const Version own = record.version();
   if (own.epoch >= by.epoch || own.time <= by.time || own.node != view.nodeNumber) return;
-  if (isProvisional(own) || isProvisional(by)) return;
+  if (isProvisional(own) || isProvisional(by) || own.time >> 16 <= peers.inOwnTime(by.time >> 16, by.node)) return;
   const bool isLease = record.kind() == RecordKind::TOMBSTONE && !isOfDelete(own, record.expiresAt(), 0);
   if (!isLease) view.side->header().discardedSlots.add(slot);
 }

@@ -14,6 +14,7 @@
 
 #include "../store/record.h"
 #include "../store/rings.h"
+#include "peer_status.h"
 
 namespace henge {
 
@@ -23,8 +24,9 @@ bool isStranded(const View& view, uint16_t slot);
 // Whoever drops a slot's items calls this.
 void noteDrop(const View& view, uint16_t slot);
 // A version from another node replaces this record. A later epoch wins even if its write was the earlier one, and then
-// this node's write is discarded too: a leader that had known of it would have stamped a later time.
-void noteReplaced(const View& view, uint16_t slot, const Record& record, const Version& by);
+// this node's write is discarded too: a leader that had known of it would have stamped a later time. It must be
+// the later one by the stamps, and also without the skew of the clocks.
+void noteReplaced(const View& view, uint16_t slot, const Record& record, const Version& by, const PeerStatus& peers);
 
 // Decides, for a walk through the slots, in which of them no replica has all writes.
 class UnsharedWrites {

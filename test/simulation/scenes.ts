@@ -132,6 +132,8 @@ const FOUND_WITH_FEATURES: readonly number[] = [
   355_141_599,
   // A publisher did not wait for a feed that was reset, and its worker died.
   918_223_551,
+  // A look at the writes in doubt made them miss the sweep of the same millisecond.
+  1_914_527_635,
 ];
 
 const FOUND_RESTARTS: readonly number[] = [
@@ -246,6 +248,11 @@ const ALL: readonly Scene[] = [
   scene('found: a relay spares a session whose copies are away', () => simulateRegions(regionsWorldOf(864_293_143)), [
     FAILOVER,
   ]),
+  scene(
+    'found: a write that is replaced later is no loss, although its clock is ahead',
+    () => simulateReturns(returnsPlotOf(1_914_527_556)),
+    [FAILOVER],
+  ),
   ...FOUND_WITH_FEATURES.map((seed) => usual(`found: seed ${seed}`, worldOf(seed), CALLS)),
   usual(
     'found: a replica explains a cleared key as deleted, though its leader confirmed the miss',

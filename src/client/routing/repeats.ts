@@ -102,7 +102,7 @@ export class Repeats {
 
   /** Something has happened that writes may wait for. */
   look(): void {
-    this.#sweepAt = this.deadlines.now() + this.#waiting.size / SWEPT_PER_MS_MAX;
+    this.#sweepAt = this.deadlines.now() + Math.floor(this.#waiting.size / SWEPT_PER_MS_MAX);
     for (const call of [...this.#waiting]) {
       const doubt = call.doubt as Doubt;
       if (!call.isSettled && this.#stepOf(call, doubt, this.#losses.get(doubt) as Loss) === 'wait') continue;

@@ -31,9 +31,11 @@ export function ownWritesOf(node: SimNode, cleared: readonly Buffer[]): Write[] 
 export const versionOn = (node: SimNode, { key, slot }: Write): string | undefined =>
   itemsOf(node, slot).find((item) => String(item.key) === key)?.version;
 
-/** Whether the first version wins by its epoch, although it was written before the second. */
-export const overrules = (winner: string, loser: string): boolean =>
-  winner > loser && winner.slice(8, 24) < loser.slice(8, 24);
+/** Whether the first version wins by its epoch, although it was written over `skewMs` before the second. */
+export const overrules = (winner: string, loser: string, skewMs: number): boolean =>
+  winner > loser && msOf(winner) + skewMs < msOf(loser);
+
+const msOf = (version: string): number => Number(BigInt(`0x${version.slice(8, 24)}`) >> COUNTER_BITS);
 
 const itemsOf = ({ walk }: SimNode, slot: number): ReturnType<typeof itemsIn> =>
   [...walkThrough(walk, slot, 0)].flatMap(itemsIn);
@@ -51,7 +53,7 @@ function itemsIn(bytes: Buffer): { key: Buffer; version: string; stamper: number
 /** Whether the memory has the write, a newer version of the key, or a delete that is newer than the write. */
 export function holds(walk: Walk, { key, slot, version }: Write): boolean {
   if (walk === undefined) return true;
-  const sinceMs = Number(BigInt(`0x${version.slice(8, 24)}`) >> COUNTER_BITS);
+  const sinceMs = msOf(version);
   for (const bytes of walkThrough(walk, slot, sinceMs)) if (isAmong(bytes, key, version)) return true;
   return false;
 }

@@ -18,6 +18,8 @@ export class Discards {
   /** By incarnation: its own writes when it began to return. */
   readonly #returned = new Map<string, readonly Write[]>();
   readonly #cleared: Buffer[] = [];
+  /** The most by which a node may have misjudged another's clock so far. */
+  #skewMs = 0;
 
   constructor(private readonly world: Observed & { readonly damage: Damage; readonly isQuiet: boolean }) {
     world.schedule.every(LOOK_MS, () => this.look());
@@ -59,12 +61,15 @@ export class Discards {
 
   look(): void {
     const { nodes, view, damage } = this.world;
+    const clocks = nodes.map(({ wallMs }) => wallMs);
+    this.#skewMs = Math.max(this.#skewMs, Math.max(...clocks) - Math.min(...clocks) + LOOK_MS);
     for (const node of nodes.filter(({ isUp }) => isUp)) {
       this.take(node);
       const { incarnation } = node.identity;
       const isBack = view.members.some(({ name, state }) => name === node.name && state === 'in');
       if (!isBack || node.arena.epoch() < view.epoch) continue;
-      const isOverruled = (write: Write): boolean => overrules(versionOn(node, write) ?? '', write.version);
+      const isOverruled = (write: Write): boolean =>
+        overrules(versionOn(node, write) ?? write.version, write.version, this.#skewMs);
       const overruled = this.#returned.get(incarnation)?.filter(isOverruled) ?? [];
       const due = [...(this.#due.get(incarnation) ?? []), ...overruled.map(({ slot }) => slot)];
       this.world.sometimes(overruled.length > 0, 'a returning node lost a write to an earlier one');
