@@ -77,8 +77,15 @@ it.for<[string, (n: number) => Promise<unknown>, Costs]>([
 });
 
 it('a session write costs what is pinned here', async () => {
-  const costs = await cheapestOf((n, done) => store.set(`id${n}`, { ...session }, done));
+  // As express-session makes them.
+  const generated = () => Object.defineProperty({ ...session }, 'req', { value: {} });
+  const costs = await cheapestOf((n, done) => store.set(`id${n}`, generated(), done));
   expect(costs).toEqual({ requests: 1, writes: 1, promises: 11 });
+});
+
+it('a plain object is read first, since its id may be in use', async () => {
+  const costs = await cheapestOf((n, done) => store.set(`plain${n}`, { ...session }, done));
+  expect(costs).toEqual({ requests: 2, writes: 2, promises: 16 });
 });
 
 async function cheapestOf(call: (n: number, done: (error?: unknown) => void) => void): Promise<Costs> {
