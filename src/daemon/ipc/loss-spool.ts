@@ -1,5 +1,6 @@
 /** Keeps losses in a file for the node's next daemon: those of orphaned workers, and of a stop without a registry. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
 
@@ -14,8 +15,12 @@ type SpooledLoss = Readonly<z.infer<typeof SpooledLoss>>;
 
 /** A place that outlasts a stop: systemd removes the runtime folder, and a container keeps only its volume. */
 export function lastingSpoolOf(cluster: string, name: string): string | undefined {
-  const home = process.env.HOME;
-  return home ? join(home, '.henge', 'losses', `${cluster}-${name}`) : undefined;
+  try {
+    return join(homedir(), '.henge', 'losses', `${cluster}-${name}`);
+  } catch {
+    // The user has no home folder.
+    return undefined;
+  }
 }
 
 /** @throws Error if the file cannot be written */
