@@ -18,14 +18,13 @@
 
 namespace henge {
 
-// The caller of these three holds the lock of the slot's segment.
+// The caller of these four holds the lock of the slot's segment.
 void setStranded(const View& view, uint16_t slot, bool isStranded);
 bool isStranded(const View& view, uint16_t slot);
-// Whoever drops a slot's items calls this.
+// Notes a stranded slot as discarded. Call this when a slot's items are dropped.
 void noteDrop(const View& view, uint16_t slot);
-// A version from another node replaces this record. A later epoch wins even if its write was the earlier one, and then
-// this node's write is discarded too: a leader that had known of it would have stamped a later time. It must be
-// the later one by the stamps, and also without the skew of the clocks.
+// Notes the slot as discarded if this node's write loses against an earlier write of a later epoch. The other leader
+// cannot have had it, or its own stamp would be later. A difference within the clock skew does not count.
 void noteReplaced(const View& view, uint16_t slot, const Record& record, const Version& by, const PeerStatus& peers);
 
 // Decides, for a walk through the slots, in which of them no replica has all writes.

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Henge } from '../../src/index.js';
 import { withVariables } from '../../src/system/environment.js';
 
-/** So many keys before the test's event, and after it, reach every node. */
+/** Number of keys to write before the test's event, and again after it: enough to reach every node. */
 const BATCH = 100;
 const PAUSE_MS = 20;
 

@@ -42,8 +42,8 @@ export function newcomers(state: ClusterState): readonly MemberRecord[] {
 }
 
 /**
- * Newcomers are probed only between changes. Of two that cannot dial each other, the first one joins, and then keeps
- * the other one out as any member would.
+ * Newcomers are probed only between changes. Of two that cannot dial each other, the first one joins. The second
+ * then waits, because it cannot dial a member.
  */
 function reachedNewcomers(state: ClusterState): readonly MemberRecord[] {
   if (state.change !== undefined) return newcomers(state);
