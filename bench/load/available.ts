@@ -36,6 +36,7 @@ export const EAGER_SETTINGS =
 interface Client {
   get(key: string): Promise<unknown>;
   set(key: string, value: string): Promise<unknown>;
+  del(keys: string[]): Promise<unknown>;
   incr(key: string): Promise<unknown>;
 }
 type Opened = readonly [client: Client, close: () => void];
@@ -60,6 +61,7 @@ export async function connectAvailable(name: AvailableClient, seeds: readonly st
   return {
     get: async (key: string) => (await get(key)) ?? undefined,
     set: (key: string, value: string) => persist(() => client.set(key, value)),
+    delete: (key: string) => persist(() => client.del([key])),
     // A second attempt could count twice.
     increment: (key: string) => client.incr(key),
     on: ignore,
@@ -147,6 +149,7 @@ async function openMemjs(addresses: Address[]): Promise<Opened> {
   const client = {
     get: async (key: string) => (await memcached.get(key)).value?.toString(),
     set: (key: string, value: string) => memcached.set(key, value, { expires: 0 }),
+    del: (keys: string[]) => Promise.all(keys.map((key) => memcached.delete(key))),
     incr: (key: string) => memcached.increment(key, 1, { initial: 1, expires: 0 }),
   };
   return [client, () => memcached.close()];

@@ -21,6 +21,8 @@ export type CallSummary = Pick<Timeline, 'failedReads' | 'failedWrites' | 'quiet
   readonly histograms: Readonly<Record<'quiet' | 'change' | 'control', Histogram>>;
   /** The time until the last late call of the last second whose p99 is late. */
   readonly recoveryMs?: { readonly calls: number; readonly reads: number };
+  /** The time until writes are no longer late. */
+  readonly writesResumeMs?: number;
 };
 
 interface Call {
@@ -58,6 +60,7 @@ export class CallLog {
       histograms: { quiet: before.histogram(), change: during.histogram(), control: beside.histogram() },
       ...(control && { controlP99Ms: p99Ms(beside) }),
       ...(slowness && {
+        writesResumeMs: this.#writesResumeMs(slowness),
         recoveryMs: {
           calls: this.#recoveryMs(this.#calls, slowness),
           reads: this.#recoveryMs(
@@ -77,6 +80,14 @@ export class CallLog {
       if (late.length > second.length / 100) return Math.max(...late.map(sinceMs));
     }
     return 0;
+  }
+
+  /** A failed write counts until it was due: it may have hung on an old connection while new writes worked. */
+  #writesResumeMs({ span: [fromMs], lateMs }: NonNullable<Spans['slowness']>): number {
+    return this.#calls
+      .filter(({ isWrite, isDone, tookMs = 0 }) => isWrite && (!isDone || tookMs >= lateMs))
+      .map(({ dueAtMs, isDone, tookMs = 0 }) => dueAtMs + (isDone ? tookMs : 0) - this.#beganAtMs - fromMs)
+      .reduce((last, ms) => Math.max(last, ms), 0);
   }
 
   #timesIn([fromMs, toMs]: Span): Latencies {

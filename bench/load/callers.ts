@@ -9,6 +9,7 @@ export type CallersName = 'henge' | 'redis-cluster' | AvailableClient;
 export interface Callers {
   get(key: string, options?: { readonly deadlineMs?: number | undefined }): Promise<unknown>;
   set(key: string, value: string, options?: object): Promise<unknown>;
+  delete(key: string): Promise<unknown>;
   increment(key: string, by: 1, options?: object): Promise<unknown>;
   on(event: 'degraded', listener: (count: number) => void): unknown;
   close(): Promise<void>;
@@ -30,6 +31,7 @@ async function connectRedis(seeds: readonly string[]): Promise<Callers> {
   return {
     get: driver.get,
     set: (key, value) => driver.set(key, value, 0),
+    delete: driver.delete,
     increment: (key) => driver.increment(key, 0),
     // In this Redis Cluster no replica serves reads for a master, so there are no events.
     on: () => undefined,

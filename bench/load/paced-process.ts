@@ -11,6 +11,7 @@ import type { Context } from '../suite.js';
 import type { Spans } from './call-log.js';
 import { type CallersName, connectCallers } from './callers.js';
 import { type Core, forkScript, responseOf, whenMain } from './child.js';
+import { type Invalidated, Invalidations } from './invalidations.js';
 import { keyNames, type LoadTimeline, PacedLoad, type PacedOptions, type Phase } from './paced.js';
 
 interface Order {
@@ -30,6 +31,7 @@ type Judged = {
   readonly phase: Phase;
   readonly verdict: Audit;
   readonly timeline: LoadTimeline | undefined;
+  readonly invalidated: Invalidated | undefined;
 };
 type Wish = { readonly kind: 'mark' } | { readonly kind: 'stop'; readonly spans: Spans | undefined };
 
@@ -91,15 +93,19 @@ async function serve({ callers, seeds, load, options }: Order): Promise<void> {
   const leaders = [...new Set(places.map(({ node }) => node))].sort();
   const groups = new Map(places.map(({ key, node }) => [key, leaders.indexOf(node)]));
   const paced = new PacedLoad(client, load, (name) => groups.get(name) ?? 0);
+  const invalidations = load.invalidations && new Invalidations(client, load.invalidations, load.prefix);
   await paced.fill();
+  await invalidations?.fill();
   await paced.start();
+  invalidations?.start();
   const tell = (response: ChildResponse) => process.send?.(response);
   process.on('message', async (wish: Wish) => {
     if (wish.kind === 'mark') return tell({ kind: 'marked', phase: paced.mark() });
-    await paced.stop();
+    await Promise.all([paced.stop(), invalidations?.stop()]);
     const phase = paced.mark();
     const timeline = wish.spans && (await paced.timeline(wish.spans));
-    tell({ kind: 'judged', phase, timeline, verdict: await paced.judge() });
+    const verdict = await paced.judge();
+    tell({ kind: 'judged', phase, timeline, verdict, invalidated: await invalidations?.judge() });
     await client.close();
     process.disconnect();
   });

@@ -22,6 +22,7 @@ import type { AckLevel } from '../../src/index.js';
 import { slotOf } from '../../src/ring/index.js';
 import { CallLog, type CallSummary, type Spans } from './call-log.js';
 import type { Callers } from './callers.js';
+import type { InvalidationOptions } from './invalidations.js';
 import { VALUE_BYTES } from './items.js';
 
 /** Requests are issued in batches, one every PORTION_MS. */
@@ -54,6 +55,8 @@ export interface PacedOptions {
    * need `isBatched`.
    */
   readonly timeline?: { readonly warmUpMs: number; readonly isBatched?: boolean };
+  /** Further deletes beside the load, which only a PacedProcess makes. */
+  readonly invalidations?: InvalidationOptions;
   /** One key in COUNTER_EVERY is a counter, whose writes are increments. */
   readonly hasCounters?: boolean;
   /** A bitmap in base64 of the slots to use: slot s is bit s & 7 of byte s >> 3. All slots by default. */

@@ -63,6 +63,8 @@ export function programsOf({ programs, isQuick, isTiny }: CompareContext): reado
 interface Stage {
   readonly program: Program;
   readonly memoryBytes?: number;
+  /** Redis Cluster's `cluster-node-timeout`, in place of that of TUNING. */
+  readonly nodeTimeoutMs?: number;
   /** Gets a sentence for each round that was repeated. */
   readonly repeats: string[];
 }
@@ -70,12 +72,13 @@ interface Stage {
 /** One cluster of a peer that does not form should not cost the whole part. A failure of Henge does. */
 export function onFreshCluster<T>(
   context: CompareContext,
-  { program, memoryBytes = SHAPE.memoryBytes, repeats }: Stage,
+  { program, memoryBytes = SHAPE.memoryBytes, nodeTimeoutMs = LEASE_MS, repeats }: Stage,
   watch: (scope: CompareContext, cluster: Cluster) => Promise<T>,
 ): Promise<T> {
+  const tuning = { ...TUNING, redis: { ...TUNING.redis, 'cluster-node-timeout': nodeTimeoutMs } };
   const play = () =>
     within(context, async (scope) => {
-      const { henge, redis } = await startServers(scope, program, { ...SHAPE, memoryBytes }, TUNING);
+      const { henge, redis } = await startServers(scope, program, { ...SHAPE, memoryBytes }, tuning);
       const cluster = henge ?? redis;
       if (cluster === undefined) throw new Error(`${program.name} forms no cluster`);
       return watch(scope, cluster);

@@ -17,6 +17,7 @@ test('a paced load counts failed reads, failed writes and lost writes apart', as
       else stored.set(key, value);
     },
     increment: refuse,
+    delete: refuse,
     on: () => undefined,
     close: async () => undefined,
   };
