@@ -6,7 +6,7 @@ import { describeMachine, ReportError } from '../src/bench/report/index.js';
 import { PRESETS, WorkloadError } from '../src/bench/workload/index.js';
 import { listSuites, SUITE_NAMES, select } from './catalog.js';
 import { putOnPath } from './compare/contenders/index.js';
-import { ALL_PARTS, compare, LONG_PARTS, OPPONENTS, planComparison } from './compare/index.js';
+import { ALL_PARTS, compare, LONG_PARTS, OPPONENTS, planComparison, USUAL_PARTS } from './compare/index.js';
 import { diffFiles } from './diff.js';
 import { mergeFiles } from './merge.js';
 import { problemOf, writeReport } from './outputs.js';
@@ -26,12 +26,13 @@ npm run bench -- merge BASE.json PARTS.json [--html FILE] [--json FILE]
 npm run bench -- publish [RESULT.json]         generates docs/reference/performance.md and the README's figures
 npm run bench -- SUITE [--quick] [--html FILE] [--json FILE] [--traces DIR] [--kill] [--only PART|CASE] [--offline]
 
-compare runs the same workloads on Henge and its peers, in about an hour.
-  --quick     about 7 minutes: one preset, four of the calls, and none of the parts
-              ${LONG_PARTS.join(', ')}
-  --workload  ${PRESETS.join(', ')}, or a file (docs/reference/benchmarks.md); all presets by default
+compare runs the same workloads on Henge and its peers, in about half an hour.
+  --quick     about 7 minutes: fewer calls and rounds, and none of the parts ${LONG_PARTS.join(', ')}
+  --workload  ${PRESETS.join(', ')}, or a file (docs/reference/benchmarks.md);
+              ${PRESETS[0]} by default, and all presets in a full run with --only
   --against   ${OPPONENTS.join(', ')}; all but henge by default, which compares Henge with itself
-  --only      ${ALL_PARTS.map(({ name }) => name).join(', ')}; all by default
+  --only      ${USUAL_PARTS.join(', ')} by default;
+              also ${ALL_PARTS.flatMap(({ name }) => (USUAL_PARTS.includes(name) ? [] : name)).join(', ')}, or all
   --offline   installs nothing; otherwise missing or outdated peers are fetched into node_modules/.cache
   --tiny      only checks that everything runs, offline; its figures mean nothing
 soak runs a mixed load through membership changes, and fails if a call does or a node is demoted.

@@ -1,6 +1,5 @@
 /** `npm run bench -- merge BASE.json PARTS.json`: puts parts of `compare` that were measured again into a result. */
 import { type Report, ReportError, readReport } from '../src/bench/report/index.js';
-import { isBottleneckOf } from './compare/apps/bottleneck.js';
 
 /** Begins the note that says where merged figures come from. */
 export const MERGED = 'Measured in a later run';
@@ -66,9 +65,8 @@ function merged(base: Report, later: Report): Report {
   const events = new Set(later.timelines.map(({ event }) => event));
   const parts = partsIn(later.command);
   const isMadeUp = (note: string) => {
-    if (later.cases.some((one) => isBottleneckOf(note, one))) return true;
     const part = partMissedIn(note);
-    return part !== undefined && (parts?.includes(part) ?? true);
+    return part !== undefined && (parts === undefined || parts.includes(part) || parts.includes('all'));
   };
   // A note replaces one that begins with the same two sentences, whatever their numbers.
   const wordingOf = (note: string) =>

@@ -33,17 +33,13 @@ export const ALL_PARTS: readonly Part[] = [
 /** `henge` is Henge's twin. */
 export const OPPONENTS = [...PEERS, 'henge'] as const;
 
-/** These need minutes for a verdict. A quick run has them only by `--only`. */
-export const LONG_PARTS: readonly string[] = [
-  'calls-deployed',
-  'next-deployed',
-  'silence',
-  'slow',
-  'join-large',
-  'goodput',
-  'processor',
-  'connections',
+/** The parts that run by default, whose figures are published. */
+export const USUAL_PARTS: readonly string[] = [
+  ...['app', 'app-calls', 'kill', 'silence', 'slow', 'join', 'memory', 'hits'],
+  ...['goodput', 'single', 'replicated', 'spread'],
 ];
+/** These need minutes for a verdict. A quick run has them only by `--only`. */
+export const LONG_PARTS: readonly string[] = ['silence', 'slow', 'goodput'];
 
 /** A part that hangs is ended when the run has taken twice its planned time, and at least this long. */
 const LIMIT_MS_MIN = 20 * 60_000;
@@ -72,14 +68,15 @@ export interface Manner {
 }
 
 /**
- * Checks the command line's wishes. By default a quick run has fewer cases, so that each gets enough rounds for a
- * verdict. @throws UsageError, WorkloadError
+ * Checks the command line's wishes. By default a run has few cases, so that each gets enough rounds for a verdict.
+ * @throws UsageError, WorkloadError
  */
 export async function planComparison(wishes: Wishes): Promise<Comparison> {
-  const { only, against, quick, workload = quick ? PRESETS.slice(0, 1) : PRESETS } = wishes;
+  const { only, against, quick, workload = only === undefined || quick ? PRESETS.slice(0, 1) : PRESETS } = wishes;
   const names = ALL_PARTS.map(({ name }) => name);
-  const usual = quick ? names.filter((name) => !LONG_PARTS.includes(name)) : names;
-  const chosen = only === undefined ? usual : listOf('--only', only, names);
+  const usual = quick ? USUAL_PARTS.filter((name) => !LONG_PARTS.includes(name)) : USUAL_PARTS;
+  const named = only === undefined ? usual : listOf('--only', only, [...names, 'all']);
+  const chosen = named.includes('all') ? names : named;
   const opponents = against === undefined ? PEERS : listOf('--against', against, OPPONENTS);
   const workloads: Workload[] = [];
   for (const source of new Set(workload)) workloads.push(await loadWorkload(source));

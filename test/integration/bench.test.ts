@@ -14,6 +14,7 @@ import { ALL_PARTS } from '../../bench/compare/index.js';
 import { diffFiles } from '../../bench/diff.js';
 import { fill } from '../../bench/load/native.js';
 import { compiledScript } from '../../bench/paths.js';
+import { TOPICS } from '../../bench/publish/topics.js';
 import type { SuiteReport } from '../../bench/suite-report.js';
 import { TestAuthority } from '../../rig/certificates.js';
 import { obstacleToQuotas } from '../../rig/cpu-quota.js';
@@ -169,7 +170,7 @@ describe('the compiled harness', () => {
 
     const ids = ['kill/failedReads', 'join/duration', 'join/p99', 'sessions/memory', 'connections/rate', 'http/rate'];
     if (!missing.includes('redis')) ids.push('forwarding/get', 'spread/get');
-    ids.push('silence/failedReads', 'join/p99ToControl', 'join-large/duration');
+    ids.push('silence/failedReads', 'silence/resume', 'silence/staleRows', 'join/p99ToControl', 'join-large/duration');
     const obstacle = obstacleToShaping();
     if (obstacle === undefined) ids.push('slow/p99', 'slow/recovery', 'slow/readRecovery', 'slow/extraReads');
     else expect(report.notes).toContain(`A slow node was not measured: ${obstacle}.`);
@@ -220,7 +221,24 @@ describe('the compiled harness', () => {
     next: [''],
   };
 
-  test.for(APP_PARTS.map(({ name }) => name))(
+  const PACED_PARTS = ['app', 'app-calls'];
+
+  test('measures the published cases of a deployed app', { timeout: 3 * RUN_MS_MAX }, async ({ skip }) => {
+    const obstacle = obstacleToShaping();
+    skip(obstacle !== undefined, obstacle);
+
+    const { report } = await compare(PACED_PARTS);
+
+    const ids = [...(TOPICS.app ?? []), ...(TOPICS.calls ?? [])];
+    const cases = report.cases.filter(({ id }) => ids.includes(id));
+    expect(cases.map(({ id }) => id).sort()).toEqual(ids.sort());
+    for (const { metric, rounds, busy } of cases) {
+      expect(Object.values(rounds).filter((all) => all.filter(Boolean).length !== 3)).toEqual([]);
+      expect(Object.keys(busy ?? {})).toEqual(metric === 'rate' ? Object.keys(rounds) : []);
+    }
+  });
+
+  test.for(APP_PARTS.flatMap(({ name }) => (PACED_PARTS.includes(name) ? [] : name)))(
     'measures %s on every side, under equal conditions',
     { timeout: 2 * RUN_MS_MAX },
     async (part, { skip }) => {

@@ -1,9 +1,9 @@
 /** The app of the part `calls`: it makes one kind of call at a time, and ends with an error if a result is wrong. */
-import { inLanes, runOperation } from '../../../src/bench/load/index.js';
+import { inLanes } from '../../../src/bench/load/index.js';
 import { whenMain } from '../../load/child.js';
 import { CALLS, type Call, type CallName } from './call-table.js';
+import { type Loop, type Run, runLoop } from './loop.js';
 import { productOf } from './product.js';
-import type { Loop, Run } from './rounds.js';
 import { type Backend, openStores, type Stores } from './stores/index.js';
 
 /** A choice holds for the loops that follow. */
@@ -41,14 +41,10 @@ async function prepare(stores: Stores, { call, keys }: Choice): Promise<(loop: L
   await inLanes(new Array(list ? 0 : keys).keys(), FILL_IN_FLIGHT, operation);
   return async (loop) => {
     loads = 0;
-    const { calls, perSecond, cpuUsPerCall, histograms, failed } = await runOperation(operation, {
-      ...loop,
-      isStrict: true,
-    });
-    if (failed > 0) throw new Error(`${label}: ${failed} calls got no response`);
+    const run = await runLoop(label, loop, operation);
     const missesPerCall = list?.misses ?? (isMiss ? 1 : 0);
-    if (loads !== missesPerCall * calls) throw new Error(`${label}: ${calls} calls had ${loads} misses`);
-    return { calls, perSecond, cpuUsPerCall, histograms };
+    if (loads !== missesPerCall * run.calls) throw new Error(`${label}: ${run.calls} calls had ${loads} misses`);
+    return run;
   };
 }
 

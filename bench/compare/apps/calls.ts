@@ -1,10 +1,11 @@
 /** The calls of call-table.ts, one after the other. Each side makes all of them from one process, as an app does. */
-import type { Case } from '../../../src/bench/report/index.js';
+import { type Case, formatNumber } from '../../../src/bench/report/index.js';
 import { forkScript, responseOf } from '../../load/child.js';
 import { type CompareContext, shareOf } from '../part.js';
 import { CALLS, type Call, type CallName } from './call-table.js';
 import type { Order } from './calls-process.js';
-import { bySize, type Loop, type Run, type Runner, raceApps } from './rounds.js';
+import type { Loop, Run } from './loop.js';
+import { bySize, type Runner, raceApps } from './rounds.js';
 import { type App, isOnIoredis, type Side, type Stage } from './stage.js';
 
 /** Fewer than the keys, so that no two calls want the same lock. */
@@ -15,11 +16,15 @@ const SIZES = {
   tiny: { keys: 100, warmUpCalls: 1, roundMs: 10 },
 };
 
-export const callsApp: App = {
-  name: 'calls',
-  seconds: { full: { local: 110, deployed: 245 }, quick: { local: 28, deployed: 60 } },
+/** Offered calls a second. A list counts as ten. Even locks then leave the servers' core mostly idle. */
+const RATE = 2_000;
+/** Paced rounds have fewer calls, and need more time for a steady figure. */
+const PACED_ROUND_FACTOR = 1.5;
+/** One call of each kind that costs differently. */
+const PACED: readonly CallName[] = ['hit', 'miss', 'taggedMiss', 'list', 'sessionWrite', 'lock'];
+
+const COMMON = {
   packages: ['express-session', 'connect-redis', 'rate-limit-redis', 'keyv', '@keyv/redis'],
-  settings: { Calls: `${IN_FLIGHT} in flight, on values of about 380 bytes; a tagged value has two tags` },
   notes: [
     'On Redis, getOrSet is a GET and a SET, tags add their versions to one MGET, and a lock is SET NX and a script. ' +
       'Henge does more in these calls: one loader for all processes, and locks with a queue and fencing tokens.',
@@ -27,30 +32,60 @@ export const callsApp: App = {
     "In a session read, Henge's store skips a renewal that would add less than a hundredth of the lifetime. " +
       'connect-redis renews at every request or never, so it renews. In a session renewal both do.',
   ],
-  async measure(context, stage) {
-    const size = bySize(context, SIZES);
-    const isShort = context.isQuick && !context.isTiny;
-    const calls = (Object.entries(CALLS) as [CallName, Call][]).filter(
-      ([, call]) => (!isShort || call.isQuick) && sidesOf(stage, call).length > 0,
-    );
-    const callers = new Map<Side, Caller>();
-    const cases: Case[] = [];
-    for (const [index, [call, entry]] of calls.entries()) {
-      const share = shareOf(context, 1 / (calls.length - index));
-      const runners: Caller[] = [];
-      for (const side of sidesOf(stage, entry)) {
-        const caller = callers.get(side) ?? (await start(context, side));
-        callers.set(side, caller);
-        await caller.ask({ call, keys: size.keys });
-        runners.push(caller);
-      }
-      const order = { workload: `${stage.name}/${call}`, label: entry.label, inFlight: IN_FLIGHT, runners };
-      const warmUpCalls = Math.ceil(size.warmUpCalls / (entry.list?.misses ?? 1));
-      cases.push(...(await raceApps(share, stage, { ...order, size: { ...size, warmUpCalls }, noun: 'call' })));
-    }
-    return cases;
-  },
 };
+const VALUES = 'on values of about 380 bytes; a tagged value has two tags';
+
+/** What each call costs a deployed app at an equal rate. */
+export const pacedCallsApp: App = {
+  ...COMMON,
+  name: 'app-calls',
+  seconds: { deployed: { full: 250, quick: 50 } },
+  settings: { 'Calls of an app': `at an equal rate, ${VALUES}` },
+  measure: (context, stage) => measure(context, stage, { names: PACED, isPaced: true }),
+};
+
+/** Closed loops. Deployed, they mostly measure round trips. */
+export const callsApp: App = {
+  ...COMMON,
+  name: 'calls',
+  seconds: { local: { full: 110, quick: 28 }, deployed: { full: 245, quick: 60 } },
+  settings: { Calls: `${IN_FLIGHT} in flight, ${VALUES}` },
+  measure: (context, stage) => measure(context, stage, { names: Object.keys(CALLS) as CallName[], isPaced: false }),
+};
+
+async function measure(
+  context: CompareContext,
+  stage: Stage,
+  { names, isPaced }: { readonly names: readonly CallName[]; readonly isPaced: boolean },
+): Promise<Case[]> {
+  const { keys, warmUpCalls, roundMs } = bySize(context, SIZES);
+  const isShort = context.isQuick && !context.isTiny;
+  const calls = names
+    .map((name): [CallName, Call] => [name, CALLS[name]])
+    .filter(([, call]) => (!isShort || call.isQuick) && sidesOf(stage, call).length > 0);
+  const callers = new Map<Side, Caller>();
+  const cases: Case[] = [];
+  for (const [index, [call, entry]] of calls.entries()) {
+    const share = shareOf(context, 1 / (calls.length - index));
+    const runners: Caller[] = [];
+    for (const side of sidesOf(stage, entry)) {
+      const caller = callers.get(side) ?? (await start(context, side));
+      callers.set(side, caller);
+      await caller.ask({ call, keys });
+      runners.push(caller);
+    }
+    const weight = entry.list?.misses ?? 1;
+    const pace = { rate: RATE / weight, inFlight: keys - 1 };
+    const size = {
+      warmUpCalls: Math.ceil(warmUpCalls / weight),
+      roundMs: roundMs * (isPaced ? PACED_ROUND_FACTOR : 1),
+    };
+    const order = { workload: `${stage.name}/${call}`, noun: 'call', inFlight: IN_FLIGHT, size, runners } as const;
+    const label = isPaced ? `${entry.label} at ${formatNumber(pace.rate)} calls/s` : entry.label;
+    cases.push(...(await raceApps(share, stage, { ...order, label, ...(isPaced && { pace }) })));
+  }
+  return cases;
+}
 
 interface Caller extends Runner {
   ask<T>(order: Order): Promise<T>;

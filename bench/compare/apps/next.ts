@@ -19,7 +19,7 @@ const VISITS_TO_HIT_MAX = 50;
 
 export const nextApp: App = {
   name: 'next',
-  seconds: { full: { local: 45, deployed: 90 }, quick: { local: 25, deployed: 35 } },
+  seconds: { local: { full: 45, quick: 25 }, deployed: { full: 90, quick: 35 } },
   packages: ['next'],
   settings: { 'Next.js app': `${VISITORS} visitors on cached pages (ISR) of about 90 KB, without HTTP compression` },
   notes: [

@@ -1,22 +1,12 @@
-/** Warms up the sides of one case, and races them for throughput and the app's CPU time. */
+/** Warms up the sides of one case, and races them: for throughput, or for latency and CPU time at an equal rate. */
 
-import type { LoadResult } from '../../../src/bench/load/index.js';
 import type { Case, Contender } from '../../../src/bench/report/index.js';
 import { ofLoad, percentile } from '../../percentiles.js';
 import type { CompareContext } from '../part.js';
 import { contest, type Figure } from '../parts/contest.js';
 import { warmUp } from '../warm-up.js';
-import { bottleneckNote, type Usage, watchCores } from './bottleneck.js';
+import type { Loop, Run } from './loop.js';
 import type { Stage } from './stage.js';
-
-/** A closed loop. Its first failed call ends it with an error. */
-export interface Loop {
-  readonly durationMs: number;
-  readonly inFlight: number;
-}
-
-/** `cpuUsPerCall` is that of the app's process. */
-export type Run = Pick<LoadResult, 'calls' | 'perSecond' | 'cpuUsPerCall' | 'histograms'>;
 
 export interface Runner {
   readonly contender: Contender;
@@ -33,17 +23,19 @@ export interface Order {
   readonly workload: string;
   readonly label: string;
   readonly noun: 'call' | 'request';
+  /** Of a closed loop, which the warm-up always is. */
   readonly inFlight: number;
+  /** Offers each side this load, instead of as much as it takes. */
+  readonly pace?: Required<Pick<Loop, 'rate' | 'inFlight'>>;
   readonly size: Size;
   /** Henge first. */
   readonly runners: readonly Runner[];
 }
 
 interface Round {
-  readonly busy: Run;
-  readonly usage: Usage;
-  /** With a single caller, whose latency shows the round trips. */
-  readonly alone: Run | undefined;
+  readonly loaded: Run;
+  /** The calls whose latency counts. Beside a closed loop they are a single caller's, which show the round trips. */
+  readonly timed: Run | undefined;
 }
 
 /** The sign test needs eight rounds, and ignores an outlier from twelve on. */
@@ -57,57 +49,54 @@ export function bySize<T>({ isTiny, isQuick }: CompareContext, sizes: Readonly<R
 }
 
 export async function raceApps(context: CompareContext, stage: Stage, order: Order): Promise<Case[]> {
-  const { form, copies } = stage;
-  const { workload, noun, inFlight, size, runners } = order;
-  const isDeployed = form === 'deployed';
+  const { workload, noun, inFlight, pace, size, runners } = order;
+  const isDeployed = stage.form === 'deployed';
   const label = isDeployed ? `${order.label}, deployed` : order.label;
-  const loop = { durationMs: size.roundMs, inFlight };
+  const closed = { durationMs: size.roundMs, inFlight };
   context.progress(`${label}: warm-up`);
-  const warmUps = runners.map((runner) => () => runner.run(loop));
+  const warmUps = runners.map((runner) => () => runner.run(closed));
   // Deployed calls spend much of their time on the network, so the sides can share the cores meanwhile.
   if (isDeployed && noun === 'call') await Promise.all(warmUps.map((round) => warmUp(size.warmUpCalls, round)));
   else await warmUp(size.warmUpCalls, ...warmUps);
-  const figures: Figure<Round>[] = [
-    {
-      metric: 'rate',
-      words: `${noun}s per second`,
-      unit: `${noun}s/s`,
-      better: 'higher',
-      of: ({ busy }) => busy.perSecond,
-    },
-    {
-      metric: 'cpuPerCall',
-      words: `app CPU per ${noun}`,
-      unit: 'µs',
-      better: 'lower',
-      of: ({ busy }) => busy.cpuUsPerCall,
-    },
-  ];
-  if (isDeployed) {
-    const p50 = percentile(50, ({ alone }: Round) => (alone === undefined ? [] : ofLoad(alone)));
-    figures.push({ metric: 'p50', words: 'p50 latency', unit: 'ms', better: 'lower', ...p50 });
-  }
   const entrants = runners.map(({ contender, run }) => ({
     contender,
     async play(): Promise<Round> {
-      const busyShares = watchCores(stage.otherCores);
-      const busy = await withCalls(run, loop);
-      const usage = { app: (busy.cpuUsPerCall * busy.perSecond) / 1e6, others: busyShares() };
+      const loaded = await withCalls(run, { ...closed, ...pace });
+      if (pace !== undefined) return { loaded, timed: loaded };
       const single = { durationMs: size.roundMs * ALONE_SHARE, inFlight: 1 };
-      return { busy, usage, alone: isDeployed ? await withCalls(run, single) : undefined };
+      return { loaded, timed: isDeployed ? await withCalls(run, single) : undefined };
     },
   }));
+  const figures = [...(pace ? [] : [throughput(noun)]), appCpu(noun), ...(isDeployed ? [P50] : [])];
   const rounds = bySize(context, ROUNDS);
   const groupOf = ({ contender }: Pick<Runner, 'contender'>): string => contender.server;
-  const { cases, results } = await contest(context, { workload, copies, label, entrants, figures, rounds, groupOf });
-  const sides = [...results].map(([{ contender }, all]) => ({
-    name: contender.name,
-    rounds: all.map(({ usage }) => usage),
-  }));
-  const note = bottleneckNote(label, sides);
-  if (note !== undefined) stage.note(note);
-  return cases;
+  return (await contest(context, { workload, copies: stage.copies, label, entrants, figures, rounds, groupOf })).cases;
 }
+
+const throughput = (noun: Order['noun']): Figure<Round> => ({
+  metric: 'rate',
+  words: `${noun}s per second`,
+  unit: `${noun}s/s`,
+  better: 'higher',
+  of: ({ loaded }) => loaded.perSecond,
+  busyOf: ({ loaded }) => (loaded.cpuUsPerCall * loaded.perSecond) / 1e6,
+});
+
+const appCpu = (noun: Order['noun']): Figure<Round> => ({
+  metric: 'cpuPerCall',
+  words: `app CPU per ${noun}`,
+  unit: 'µs',
+  better: 'lower',
+  of: ({ loaded }) => loaded.cpuUsPerCall,
+});
+
+const P50: Figure<Round> = {
+  metric: 'p50',
+  words: 'p50 latency',
+  unit: 'ms',
+  better: 'lower',
+  ...percentile(50, ({ timed }: Round) => (timed === undefined ? [] : ofLoad(timed))),
+};
 
 /** A pause of the machine may outlast a short loop before its first call. Such a loop has no figures. */
 async function withCalls(run: Runner['run'], loop: Loop): Promise<Run> {

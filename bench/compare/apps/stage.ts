@@ -8,7 +8,6 @@ import type { Context } from '../../suite.js';
 import {
   type Conditions,
   contenderOf,
-  coresFor,
   describeConditions,
   differencesOf,
   inspect,
@@ -27,8 +26,8 @@ export type Form = 'local' | 'deployed';
 
 export interface App {
   readonly name: string;
-  /** The planned duration of its parts. */
-  readonly seconds: Readonly<Record<'full' | 'quick', Readonly<Record<Form, number>>>>;
+  /** Its forms, with the planned duration of each. */
+  readonly seconds: Readonly<Partial<Record<Form, Readonly<Record<'full' | 'quick', number>>>>>;
   /** The npm packages whose versions the report names. */
   readonly packages: readonly string[];
   readonly settings: Readonly<Record<string, string>>;
@@ -47,12 +46,11 @@ export interface Stage {
   readonly waitingSides: readonly Side[];
   /** In a deployment: Henge and the single Redis, with caches in their clients. */
   readonly nearSides: readonly Side[];
-  /** The cores of the servers and visitors that the app does not share. */
-  readonly otherCores: readonly number[];
-  /** Adds a note to the report. */
-  note(text: string): void;
-  /** Keeps this process off the app's cores until the part ends. Start the apps first: they choose among its cores. */
-  pinVisitors(): void;
+  /**
+   * Keeps this process off the app's cores until the scope ends, or else the part. Start the apps first: they choose
+   * among its cores.
+   */
+  pinVisitors(scope?: Context): void;
   /** Reads back the conditions of the sides of these cases. */
   describe(cases: readonly Case[]): Promise<Required<Pick<PartResult, 'contenders' | 'settings' | 'notes'>>>;
 }
@@ -92,8 +90,8 @@ const FLOOR: Side = {
 
 const DEPLOYED =
   'three nodes with 2 copies against one Redis with a replica, and against Redis Cluster with three masters and ' +
-  `three replicas, with TLS and a round trip of ${ROUND_TRIP_MS} ms between any two hosts. Latency is that of a ` +
-  'single caller';
+  `three replicas, with TLS and a round trip of ${ROUND_TRIP_MS} ms between any two hosts. Beside a throughput, ` +
+  'latency is that of a single caller';
 const NOTES: Readonly<Record<Form, string>> = {
   local:
     'On one node, apps reach Redis through node-redis, which its ' +
@@ -137,10 +135,7 @@ export async function openStage(
   }
   const floor = form === 'local' ? [FLOOR] : [];
   const settings: Record<string, string> = form === 'deployed' ? { Deployed: DEPLOYED } : {};
-  const notes: string[] = [];
   const nodes = form === 'deployed' ? NODES_DEPLOYED : 1;
-  const otherCores = new Set([...coresFor(nodes).servers, ...visitorCores(nodes)]);
-  for (const core of coresFor(1).load) otherCores.delete(core);
   return {
     name,
     form,
@@ -150,11 +145,9 @@ export async function openStage(
     nearSides: deployed
       .filter((side) => !isOnIoredis(side))
       .map(({ contender, backend }) => ({ contender, backend: { ...backend, isNear: true } })),
-    otherCores: [...otherCores],
-    note: (text) => void notes.push(text),
-    pinVisitors() {
+    pinVisitors(scope = context) {
       const allowed = ownCores();
-      context.defer(() => pinSelf(allowed));
+      scope.defer(() => pinSelf(allowed));
       pinSelf(visitorCores(nodes));
       settings[`Cores of the visitors in ${name}`] = ownCores().join(',');
     },
@@ -171,7 +164,7 @@ export async function openStage(
       return {
         contenders: [...contenders, ...floor.map(({ contender }) => contender)],
         settings,
-        notes: [...differencesOf(read), NOTES[form], ...notes],
+        notes: [...differencesOf(read), NOTES[form]],
       };
     },
   };

@@ -3,10 +3,9 @@ import { Agent, get, type IncomingHttpHeaders } from 'node:http';
 import { withoutHenge } from '../../../rig/daemon.js';
 import { freePort, LOOPBACK } from '../../../rig/ports.js';
 import { type Launched, launch } from '../../../rig/process.js';
-import { runOperation } from '../../../src/bench/load/index.js';
 import type { Context } from '../../suite.js';
 import { cpuSecondsOfThreads, loadCommand } from '../contenders/index.js';
-import type { Loop, Run } from './rounds.js';
+import { type Loop, type Run, runLoop } from './loop.js';
 
 export interface Program {
   readonly name: string;
@@ -60,12 +59,11 @@ export class WebApp {
     });
   }
 
-  /** Runs a closed loop of `visit`, which gets the number of its visitor. */
+  /** Runs a loop of `visit`, which gets the number of its visitor. */
   async run(loop: Loop, visit: (visitor: number) => Promise<unknown>): Promise<Run> {
     const { name, pid } = this.server;
     const before = cpuSecondsOfThreads(pid);
-    const result = await runOperation((_, lane) => visit(lane).then(() => 'hit'), { ...loop, isStrict: true });
-    if (result.failed > 0) throw new Error(`${name} did not answer ${result.failed} requests`);
+    const result = await runLoop(name, loop, (lane) => visit(lane).then(() => 'hit'));
     return { ...result, cpuUsPerCall: ((cpuSecondsOfThreads(pid) - before) * 1e6) / result.calls };
   }
 }

@@ -1,5 +1,5 @@
 /** A race between servers whose rounds become cases directly, one for each figure. */
-import type { Case, Contender } from '../../../src/bench/report/index.js';
+import { type Case, type Contender, median } from '../../../src/bench/report/index.js';
 import { contenderOf, type Servers } from '../contenders/index.js';
 import type { CompareContext } from '../part.js';
 import { type Measure, type RoundLimits, race } from '../race.js';
@@ -11,6 +11,8 @@ export interface Figure<Result> extends Measure<Result>, Pick<Case, 'metric' | '
   readonly words: string;
   /** For a percentile: that of the calls of all these rounds. */
   overall?(results: readonly Result[]): number;
+  /** For a throughput: the busy share of the core under test. */
+  busyOf?(result: Result): number;
 }
 
 export interface Contest<Result> extends Pick<Case, 'workload' | 'copies'> {
@@ -56,7 +58,7 @@ export function casesOf<Result>(
   const rounded = (value: number) => Number(value.toPrecision(5));
   const bySide = <T>(of: (all: readonly Result[]) => T) =>
     Object.fromEntries([...results].map(([{ contender }, all]) => [contender.id, of(all)]));
-  return figures.map(({ metric, name = metric, words, unit, better, of, overall }): Case => {
+  return figures.map(({ metric, name = metric, words, unit, better, of, overall, busyOf }): Case => {
     return {
       id: `${workload}/${name}`,
       workload,
@@ -67,6 +69,7 @@ export function casesOf<Result>(
       copies,
       rounds: bySide((all) => all.map(of).map(rounded)),
       ...(overall && { overall: bySide((all) => rounded(overall(all))) }),
+      ...(busyOf && { busy: bySide((all) => rounded(median(all.map(busyOf)))) }),
     };
   });
 }

@@ -24,6 +24,20 @@ const NOTE =
   "On three nodes, Henge's clients know nothing of the cluster, so two thirds of their requests are forwarded. The " +
   'clients of Redis Cluster send each master only its own keys, by a hash tag, and pay nothing for routing.';
 
+interface Round {
+  readonly perSecond: number;
+  /** The servers' share of a core. */
+  readonly busy: number;
+}
+
+const THROUGHPUT = {
+  metric: 'rate',
+  unit: 'calls/s',
+  better: 'higher',
+  of: ({ perSecond }: Round) => perSecond,
+  busyOf: ({ busy }: Round) => busy,
+} as const;
+
 export const spreadPart: Part = {
   name: 'spread',
   seconds: ({ isQuick }) => (isQuick ? 25 : 45),
@@ -39,19 +53,21 @@ export const spreadPart: Part = {
     for (const program of programs) sides.push(await start(context, program));
     const cases: Case[] = [];
     for (const [index, test] of TESTS.entries()) {
-      const entrants: Entrant<number>[] = [];
+      const entrants: Entrant<Round>[] = [];
       for (const { contender, servers, ports } of sides) {
         const load = { test, depth: DEPTH, keys, generator, connections: CONNECTIONS };
         // All generators send equally many requests, so the slowest one gives the time of the round.
-        const play = async (requests: number): Promise<number> => {
+        const play = async (requests: number): Promise<Round> => {
+          const [cpuSeconds, beganMs] = [servers.cpuSeconds(), performance.now()];
           const rounds = await Promise.all(
             ports.map(({ address, tag }) =>
               runRound({ name: address, address, servers }, { ...load, prefix: tag }, requests),
             ),
           );
-          return ports.length * Math.min(...rounds.map(({ perSecond }) => perSecond));
+          const busy = (1_000 * (servers.cpuSeconds() - cpuSeconds)) / (performance.now() - beganMs);
+          return { perSecond: ports.length * Math.min(...rounds.map(({ perSecond }) => perSecond)), busy };
         };
-        const perPort = (await play(warmUpRequests)) / ports.length;
+        const perPort = (await play(warmUpRequests)).perSecond / ports.length;
         const requests = Math.max(8 * CONNECTIONS * DEPTH, Math.ceil(perPort * seconds));
         entrants.push({ contender, play: () => play(requests) });
       }
@@ -61,7 +77,7 @@ export const spreadPart: Part = {
         copies: 1,
         label: 'Redis port, three nodes',
         entrants,
-        figures: [{ name: test, metric: 'rate', words, unit: 'calls/s', better: 'higher', of: (rate) => rate }],
+        figures: [{ ...THROUGHPUT, name: test, words }],
         rounds: shortRounds(context),
       });
       cases.push(...played.cases);

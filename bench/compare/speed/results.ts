@@ -1,6 +1,6 @@
 /** Turns a match into its share of the report. */
 import { mergeResults } from '../../../src/bench/load/index.js';
-import { type Case, type Curve, formatNumber } from '../../../src/bench/report/index.js';
+import { type Case, type Curve, formatNumber, median } from '../../../src/bench/report/index.js';
 import { describeConditions, differencesOf } from '../contenders/index.js';
 import type { PartResult } from '../part.js';
 import { bestOfEach, type Match, type Rounds } from './match.js';
@@ -65,9 +65,17 @@ function casesOf(match: Match): Case[] {
       ...(loop === 'open' && {
         overall: bySide(overall.map(([side, [score]]) => [side, rounded(score?.[metric] ?? 0)])),
       }),
+      ...(metric === 'rate' && { busy: bySide([...match.closed].map(([side, rounds]) => [side, busyOf(rounds)])) }),
       ...((metric === 'rate' || metric === 'p50') && { failures: bySide(failures) }),
     };
   });
+}
+
+function busyOf(rounds: readonly Round[]): number {
+  const shares = rounds.map(({ cpuUsPerCall, calls, serverCpuSeconds, seconds }) => {
+    return Math.max((cpuUsPerCall * calls) / 1e6, serverCpuSeconds) / seconds;
+  });
+  return rounded(median(shares));
 }
 
 function merged(rounds: readonly Round[]): Round {

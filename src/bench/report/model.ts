@@ -84,6 +84,8 @@ export interface Case {
   readonly failures?: Readonly<Record<ContenderId, number>>;
   /** The longest pause of the load's generator. Only latency cases have it. */
   readonly pausedMs?: Readonly<Record<ContenderId, number>>;
+  /** For a throughput: the share of a core that the app or the servers used, whichever is more, from 0 to 1. */
+  readonly busy?: Readonly<Record<ContenderId, number>>;
   /** The two sides of a suite's ratio. `rounds` has the ratios of a converted file, which lacks one side's rounds. */
   readonly ratio?: { readonly of: ContenderId; readonly to: ContenderId; readonly rounds?: readonly number[] };
   /** A bound on the figure of the first contender in `rounds`, or on the ratio: `at most 20`, `at least 1.5 x`. */

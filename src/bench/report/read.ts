@@ -117,6 +117,7 @@ const REPORT = z.object({
       rounds: z.record(text, z.array(number)),
       overall: z.record(text, number).optional(),
       pausedMs: z.record(text, number).optional(),
+      busy: z.record(text, count).optional(),
       isExact: z.boolean().optional(),
       failures: z.record(text, count).optional(),
       ratio: z.object({ of: text, to: text, rounds: z.array(number).optional() }).optional(),

@@ -21,6 +21,8 @@ import { asPrinted, counted, formatFigure, formatInterval, formatRatio } from '.
 const SLOW_JOIN_RATIO = 1.5;
 /** A percentile of all calls that is this many times that of the median round is more than noise. */
 const STALL_RATIO = 10;
+/** A core that is less busy waits for something else, such as round trips or the load's generator. */
+const FULL_SHARE = 0.85;
 /** A note on cases that are missing. They may be losses, so the count must not stand without it. */
 const MISSING = /failed and is missing|(was|were) not measured|^The run was interrupted/;
 const OUTCOME_OF = { above: 'win', below: 'loss', equal: 'tie', inconclusive: 'inconclusive' } as const;
@@ -237,6 +239,16 @@ function servedBy(report: Report, contender: Contender): string {
   return `${contender.name} served ${rate}${p99 === undefined ? '' : ` with a p99 of ${p99}`}${hits}${failures}.`;
 }
 
+/** A sentence if the throughput of Henge or of the deciding peer had a limit other than the core under test. */
+export function idleWarningOf({ case: { title, busy }, henge, peer }: Finding): string | undefined {
+  const idle = [henge, ...(peer ? [peer] : [])].flatMap(({ contender: { id, name } }) => {
+    const share = busy?.[id] ?? 1;
+    return share < FULL_SHARE ? `${Math.round(100 * share)} % for ${name}` : [];
+  });
+  if (idle.length === 0) return undefined;
+  return `"${title}" is no capacity, since the core under test was not full: ${idle.join(', ')}.`;
+}
+
 function stallWarnings(report: Report): string[] {
   const isOfMedians = ({ metric, overall, rounds }: Case) =>
     /\bp99\b/.test(metric) && overall === undefined && Object.values(rounds).some(({ length }) => length > 1);
@@ -293,6 +305,7 @@ function warningsOf(report: Report): string[] {
     ...(report.notes ?? []).filter((note) => MISSING.test(note)),
     ...slowJoinWarnings(report, isHenge),
     ...stallWarnings(report),
+    ...findingsOf(report).flatMap((finding) => idleWarningOf(finding) ?? []),
     ...report.cases.flatMap(({ title, failures = {} }) =>
       Object.entries(failures)
         .filter(([, failed]) => failed > 0)

@@ -10,6 +10,7 @@ import { equalRate } from '../../../bench/compare/speed/schedule.js';
 import { type Scored, scoresOf } from '../../../bench/compare/speed/scores.js';
 import { warmUp } from '../../../bench/compare/warm-up.js';
 import { problemOf } from '../../../bench/outputs.js';
+import { TOPICS } from '../../../bench/publish/topics.js';
 import { CleanUps } from '../../../rig/clean-ups.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'compare-test-'));
@@ -138,6 +139,15 @@ describe('the command line', () => {
     };
     expect(await planned({})).toEqual([false, ['objects']]);
     expect(await planned({ only: 'slow', workload: ['rows', 'html'] })).toEqual([true, ['rows', 'html']]);
+  });
+
+  test('a run has the parts of all published cases, and others only if they are asked for', async () => {
+    const namesIn = async (wishes: Wishes) => (await planComparison(wishes)).parts.map(({ name }) => name);
+    const usual = await namesIn({});
+    const ofPlainCalls = ['single', 'replicated', 'memory', 'hits'];
+    const published = Object.values(TOPICS).flatMap((ids) => ids.map((id) => id.split('/')[0]));
+    expect(new Set(usual)).toEqual(new Set(published.flatMap((name) => (name === 'sessions' ? ofPlainCalls : name))));
+    expect(await namesIn({ only: 'all' })).toEqual(expect.arrayContaining([...usual, 'calls-deployed', 'next']));
   });
 
   test('files that cannot be written are found without touching any', () => {

@@ -1,20 +1,22 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { bottleneckNote } from '../../../bench/compare/apps/bottleneck.js';
 import { mergeFiles } from '../../../bench/merge.js';
-import { outdatedFiles, publish, RESULT } from '../../../bench/publish.js';
+import { outdatedFiles, PAGE, publish, RESULT } from '../../../bench/publish.js';
 import { ROOT } from '../../../rig/paths.js';
 import { type Case, type Report, readReport } from '../../../src/bench/report/index.js';
 import { around, contender, rateCase, reportOf, timeline } from '../../support/bench-report.js';
 
 const README = readFileSync(join(ROOT, 'README.md'), 'utf8');
 const NODE = 'v24.1.0';
+const LOWER = { unit: 'ms', better: 'lower' } as const;
+const caseOf = (id: string, rounds: Case['rounds'], changes: Partial<Case> = {}) =>
+  rateCase(rounds, { id, workload: id, title: id, ...changes });
 const REPORT = reportOf(
   [
-    rateCase({ henge: around(3000), redis: around(1000), memcached: around(700) }),
-    rateCase({ henge: around(4), redis: around(2) }, { id: 'p99', metric: 'p99', unit: 'ms', better: 'lower' }),
+    caseOf('sessions/1x1/rate', { henge: around(3000), redis: around(1000), memcached: around(700) }),
+    caseOf('join/p99', { henge: around(4), redis: around(2) }, LOWER),
   ],
   { timelines: [timeline({ lostWrites: 12 })], versions: { node: NODE } },
 );
@@ -22,86 +24,91 @@ const REPORT = reportOf(
 let root: string;
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'henge-publish-'));
-  writeFileSync(join(root, 'README.md'), README);
+  for (const path of ['README.md', PAGE]) cpSync(join(ROOT, path), join(root, path));
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
 const read = (path: string) => readFileSync(join(root, path), 'utf8');
+const readmeRows = () => /<!-- Generated.*end -->/s.exec(read('README.md'))?.[0].match(/^\|.*/gm)?.slice(2);
 
 async function published(report: Report, node = NODE): Promise<void> {
   writeFileSync(join(root, 'run.json'), JSON.stringify({ ...report, versions: { ...report.versions, node } }));
   await publish(join(root, 'run.json'), root);
 }
 
-test('the page has the losses before the wins, their intervals, and the lost writes', async () => {
+test('the page has each case once, with its result against every server, and the lost writes', async () => {
   await published(REPORT);
-  const page = read('docs/reference/performance.md');
-  expect(page).toMatch(
-    /4 ms \| 2 ms, redis \| 0.50 \| 0.50 to 0.50.*3,000 calls\/s \| 1,000 calls\/s, redis \| 3.00 \| /s,
-  );
-  expect(page).toContain('| kill | henge | 0 | 0 | 12 | 2 ms | 5 ms |');
-  expect(read('docs/reference/performance.svg')).toMatch(/<g class="loss".*2.00 × worse.*<g class="win"/s);
+  const lines = read(PAGE).split('\n');
+  expect(lines.filter((line) => /join\/p99|sessions\/1x1/.test(line))).toEqual([
+    '| join/p99 | 4 ms | 2 ms: 2.00 × worse |',
+    '| sessions/1x1/rate | 3,000 calls/s | 1,000 calls/s: 3.00 × better | 700 calls/s: 4.29 × better |',
+  ]);
+  expect(read(PAGE)).toMatch(/loses 1 of 2 cases.*lost 12 acknowledged writes/s);
 });
 
-const MEMORY = contender('memory', { isBaseline: true });
-const appCase = (workload: string, metric: string, rounds: Case['rounds'], changes: Partial<Case> = {}) =>
-  rateCase(rounds, { id: `${workload}/${metric}`, workload, metric, title: `${workload}: ${metric}`, ...changes });
+test('a server has the figure of its best client', async () => {
+  const clients = ['slow', 'fast'].map((client) => contender(client, { server: 'cluster', client }));
+  const cases = [caseOf('app/full/rate', { henge: around(50), slow: around(10), fast: around(25) })];
+  await published({ ...REPORT, cases, contenders: [...REPORT.contenders, ...clients] });
+  expect(read(PAGE)).toContain('| app/full/rate | 50 calls/s | 25 calls/s: 2.00 × better |');
+});
 
-test('the README has one Redis beside Redis Cluster, each with its best client, and the worst loss', async () => {
-  const failed = { title: 'failed writes', unit: '', better: 'lower' } as const;
-  const deployed = { henge: around(8), 'redis/one': around(10), 'redis/slow': around(2), redis: around(4) };
+test('a loss outside the published cases is named, and a win is not', async () => {
+  const others = Object.entries({ lost: 1, won: 9 }).map(([id, ours]) =>
+    caseOf(`other/${id}`, { henge: around(ours), redis: around(3) }),
+  );
+  await published({ ...REPORT, cases: [...REPORT.cases, ...others] });
+  expect(read(PAGE).match(/.*other\/.*/g)).toEqual([
+    '- other/lost: 3.00 × worse: 1 calls/s against 3 calls/s for redis',
+  ]);
+});
+
+test.each([
+  [{ henge: 0.97, redis: 0.9 }, '| app/full/rate | 50 calls/s at 97 % | 25 calls/s at 90 %: 2.00 × better |'],
+  [
+    { henge: 0.97, redis: 0.4 },
+    '- "app/full/rate" is no capacity, since the core under test was not full: 40 % for redis.',
+  ],
+  [
+    { henge: 0.4, redis: 0.9 },
+    '- "app/full/rate" is no capacity, since the core under test was not full: 40 % for henge.',
+  ],
+])('a throughput is published only if the core was full: %j', async (busy, line) => {
+  await published({ ...REPORT, cases: [caseOf('app/full/rate', { henge: around(50), redis: around(25) }, { busy })] });
+  expect(read(PAGE).match(/.*app\/full.*/g)).toEqual([line]);
+  expect(readmeRows()?.length ?? 0).toBe(line.startsWith('|') ? 1 : 0);
+});
+
+test('the README has one Redis beside Redis Cluster, says what is unclear, and ends with the worst loss', async () => {
   const cases = [
     ...REPORT.cases,
-    appCase('kill', 'failedWrites', { henge: [0, 0, 0, 0, 2], redis: around(4000) }, failed),
-    appCase('objects/1x1', 'rate', { henge: around(3), 'redis/one': around(1), memcached: around(2) }),
-    appCase('express-deployed', 'rate', deployed),
+    caseOf('app-calls/lock/p50', { henge: around(9), 'redis/one': around(3), redis: around(6) }, LOWER),
+    caseOf('app/full/rate', { henge: around(8), 'redis/one': around(8), 'redis/slow': around(2), redis: around(4) }),
+    caseOf(
+      'silence/failed',
+      { henge: [0, 0, 0, 0, 2], redis: around(400), 'redis/default': around(4000) },
+      { ...LOWER, unit: '' },
+    ),
   ];
-  const contenders = [...REPORT.contenders, contender('redis/one', { nodes: 1 }), contender('redis/slow')];
+  const contenders = [
+    ...REPORT.contenders,
+    contender('redis/one', { nodes: 1 }),
+    contender('redis/slow', { server: 'redis' }),
+    contender('redis/default', { server: 'redis with its default timeout' }),
+  ];
   await published({ ...REPORT, cases, contenders });
-  const block = /<!-- Generated.*end -->/s.exec(read('README.md'))?.[0] ?? '';
-  expect(block.match(/^\|.*/gm)?.slice(2)).toEqual([
-    '| express-deployed: rate | 8 calls/s | 10 calls/s | 4 calls/s |',
-    '| objects/1x1: rate | 3 calls/s | 1 calls/s |  |',
-    '| failed writes | 0 (at most 2) |  | 4,000 |',
+  expect(readmeRows()).toEqual([
+    '| silence/failed | 0 (at most 2) | not measured | 400; 4,000 with its default timeout |',
+    '| app/full/rate | 8 calls/s | 8 calls/s, no clear difference | 4 calls/s |',
+    "| Henge's worst loss is app-calls/lock/p50 | 9 ms | 3 ms | 6 ms |",
   ]);
-  expect(block).toContain('worst result of all is "sessions: p99", 2.00 × worse than redis.');
-});
-
-test('the README marks unclear differences, and cases that the app did not limit', async () => {
-  const ids = ['node-redis', 'ioredis-auto'].map((client) => `redis/${client}/1x2/app`);
-  const rounds = Object.fromEntries(['henge', ...ids].map((id) => [id, around(50)]));
-  const cases = ['', '/bursts', '/near'].map((kind) => appCase(`express-deployed${kind}`, 'rate', rounds));
-  const contenders = [contender('henge'), ...ids.map((id) => contender(id, { nodes: 1 }))];
-  const note = bottleneckNote('express-deployed/near', [{ name: 'Henge', rounds: [{ app: 0.5, others: [1] }] }]);
-  await published({ ...REPORT, cases, contenders, notes: [note ?? ''] });
-  expect(read('README.md')).toContain('bursts: rate | 50 calls/s | 50 calls/s ‡ |');
-  expect(read('README.md')).toContain('near: rate † |');
-  expect(read('docs/reference/performance.md')).toContain('| express-deployed/near | 100 % against 50 % for Henge |');
-});
-
-test('a real call has one row for each form, with the floor, which is no peer', async () => {
-  const cpu = { unit: 'µs', better: 'lower', copies: 1 } as const;
-  const cases = [
-    appCase('calls/hit', 'rate', { henge: around(200), redis: around(100), memory: around(900) }, { copies: 1 }),
-    appCase('calls/hit', 'cpuPerCall', { henge: around(8), redis: around(4), memory: around(1) }, cpu),
-    appCase('calls-deployed/hit', 'rate', { henge: around(50), redis: around(50) }),
-  ];
-  await published({ ...REPORT, cases, contenders: [...REPORT.contenders, MEMORY] });
-  const page = read('docs/reference/performance.md');
-  expect(page).toContain(
-    '| calls/hit | 200 against 100 calls/s: 2.00 × better | 8 against 4 µs: 2.00 × worse | 900 calls/s; 1 µs |',
-  );
-  expect(page).toMatch(
-    /### Deployed.*\| calls-deployed\/hit \| 50 against 50 calls\/s: no difference \(1.00 ×\) \|\n/s,
-  );
-  expect(page).toMatch(/## Where Henge loses.*calls\/hit: cpuPerCall.*## Real calls/s);
 });
 
 test('a failure is published without its command or port', async () => {
   const cause = 'Command failed: redis-cli -p 28123\nERR';
   const notes = [`The part "join" failed and is missing: ${cause}`, `A contender dropped out of "rows". ${cause}`];
   await published({ ...REPORT, notes });
-  const page = read('docs/reference/performance.md');
+  const page = read(PAGE);
   expect(page).toMatch(/^- The part "join" failed and is missing\.$.*^- A contender dropped out of "rows"\.$/ms);
   expect(page + read(RESULT)).not.toContain('28123');
 });
@@ -124,72 +131,7 @@ test('the page names the parts that are from another build', async () => {
   const head = { command: 'compare --only next,join', versions: { henge: '1.0.0 (bbb)', node: NODE } };
   writeFileSync(later, JSON.stringify({ ...REPORT, ...head }));
   await published(await mergeFiles(base, later));
-  expect(read('docs/reference/performance.md')).toContain(
-    'of next, join are from Henge 1.0.0 (bbb); the full run used 1.0.0 (aaa).',
-  );
-});
-
-test('deployed peers stand side by side, each with its best client', async () => {
-  const clients = ['slow', 'fast'].map((client) => contender(client, { server: 'cluster', client }));
-  const cases = [
-    appCase('calls-deployed/hit', 'rate', {
-      henge: around(50),
-      redis: around(100),
-      slow: around(10),
-      fast: around(25),
-    }),
-    appCase('calls-deployed/near', 'rate', { henge: around(50), redis: around(50) }),
-  ];
-  await published({ ...REPORT, cases, contenders: [...REPORT.contenders, ...clients] });
-  const page = read('docs/reference/performance.md');
-  expect(page).toContain('| throughput | Henge | against redis | against cluster |');
-  expect(page).toContain('hit | 50 calls/s | 100 calls/s: 2.00 × worse | 25 calls/s (fast): 2.00 × better |');
-  expect(page).toContain('near | 50 calls/s | 50 calls/s: no difference (1.00 ×) |  |');
-});
-
-test('the goodput of writes stands in one table with the lag, whoever wins each', async () => {
-  const cases = [
-    appCase('goodput', 'goodput', { henge: around(50), redis: around(90) }, { unit: '%' }),
-    appCase('goodput', 'lag', { henge: around(2), redis: around(8) }, { unit: 'ms', better: 'lower' }),
-  ];
-  await published({ ...REPORT, cases });
-  expect(read('docs/reference/performance.md')).toContain(
-    '| case | henge | redis |\n| --- | --- | --- |\n| goodput | 50 % | 90 % |\n| lag | 2 ms | 8 ms |',
-  );
-});
-
-test('curves are drawn, even with a point that a logarithmic axis has no place for', async () => {
-  const points = [0, 1, 30].map((ms, step) => [1_000 * step, ms] as const);
-  const axes = { x: { label: 'Load', unit: 'calls/s' }, y: { label: 'p99', unit: 'ms', scale: 'log' } } as const;
-  const curve = { id: 'load', kind: 'load', title: 'load', ...axes, series: [{ contender: 'henge', points }] } as const;
-  await published({ ...REPORT, curves: [curve] });
-  expect(read('docs/reference/performance.md').match(/performance-\w+\.svg/g)).toEqual(['performance-load.svg']);
-  expect(read('docs/reference/performance-load.svg')).toMatch(/<polyline [^>]*points="\d+,\d+ \d+,\d+"\/>\n<circle/);
-});
-
-test('the worst round of a kill is told apart from the median', async () => {
-  const failed = { id: 'kill/failedWrites', title: 'failed writes', unit: '', better: 'lower' } as const;
-  const kill = rateCase({ henge: [17, 6, 20, 13], redis: around(1000) }, failed);
-  await published({ ...REPORT, cases: [kill], timelines: [timeline({ failedWrites: 20 })] });
-  expect(read('docs/reference/performance.md')).toMatch(/worst round of the kill.*20 writes.*failed writes \| 15 /s);
-});
-
-test('calls that a rising load never sent are a table, and other failures stay notes', async () => {
-  const stored = await readReport(join(ROOT, RESULT));
-  const noteOf = (code: string) => `In "shop, 1 copy", Henge failed 1,200 of 9,000 calls of the rising load (${code}).`;
-  await published({ ...stored, notes: [noteOf('NOT_STARTED'), noteOf('DEADLINE')] });
-  const page = read('docs/reference/performance.md');
-  expect(page).toContain('| shop, 1 copy | Henge | 1,200 | 9,000 |');
-  expect(page).toContain(noteOf('DEADLINE'));
-  expect(page).not.toContain('STARTED');
-});
-
-test('the page names a core by its number, and a build by its version alone', async () => {
-  const henge = contender('henge', { server: 'Henge 0.1.0 (88f6375b)', settings: { 'Cores of the servers': '0' } });
-  const contenders = [henge, ...REPORT.contenders.slice(1)];
-  await published({ ...REPORT, contenders, versions: { henge: '0.1.0 (88f6375b)' } });
-  expect(read('docs/reference/performance.md')).toContain('cores of the servers: core number 0');
-  expect(read('docs/reference/performance.md') + read('README.md')).not.toContain('88f6375b');
+  expect(read(PAGE)).toContain('of next, join are from Henge 1.0.0 (bbb); the full run used 1.0.0 (aaa).');
 });
 
 test('the README keeps all its other text', async () => {
@@ -205,7 +147,7 @@ test('the stored result is the run without the paths of its output', async () =>
 
 test('an edited page is outdated until it is generated again', async () => {
   await published(REPORT);
-  writeFileSync(join(root, 'README.md'), read('README.md').replace('2.00 × worse', '2.00 × better'));
+  writeFileSync(join(root, 'README.md'), read('README.md').replace('4 ms', '1 ms'));
   expect(await outdatedFiles(root)).toEqual(['README.md']);
   await publish(undefined, root);
   expect(await outdatedFiles(root)).toEqual([]);
@@ -217,11 +159,7 @@ test.each<[Report, string]>([
   [reportOf([rateCase({ henge: around(1) })]), 'no case compares Henge'],
 ])('an unfit result is refused, and nothing is written (%#)', async (report, cause) => {
   await expect(published(report)).rejects.toThrow(cause);
-  expect([existsSync(join(root, 'docs')), existsSync(join(root, RESULT)), read('README.md')]).toEqual([
-    false,
-    false,
-    README,
-  ]);
+  expect([existsSync(join(root, RESULT)), read('README.md')]).toEqual([false, README]);
 });
 
 test.each(['v20.20.2', 'v22.22.0', 'v8.0.0', ''])('new figures from Node "%s" are refused', async (node) => {
@@ -229,21 +167,20 @@ test.each(['v20.20.2', 'v22.22.0', 'v8.0.0', ''])('new figures from Node "%s" ar
   expect(existsSync(join(root, RESULT))).toBe(false);
 });
 
-test('the page names the version of Node above its figures', async () => {
-  await published(REPORT, 'v26.3.0');
-  expect(read('docs/reference/performance.md')).toMatch(/with Node v26\.3\.0.*## Results/s);
+test('the page names the version of Node, and a build by its version alone', async () => {
+  await published({ ...REPORT, versions: { henge: '0.1.0 (88f6375b)' } }, 'v26.3.0');
+  expect(read(PAGE)).toContain('with henge 0.1.0, node v26.3.0.');
 });
 
 test('names stay text', async () => {
   const name = '<b>|[a](b)\n# $& <!-- Generated: end -->';
   await published(
-    reportOf([rateCase({ henge: around(1), redis: around(2) }, { title: name })], {
-      contenders: [contender('henge'), contender('redis', { name })],
-      notes: [name],
+    reportOf([caseOf('join/p99', { henge: around(1), redis: around(2) }, { title: name })], {
+      contenders: [contender('henge'), contender('redis', { name, server: name })],
+      notes: [`${name} dropped out`],
     }),
   );
-  for (const path of ['docs/reference/performance.md', 'docs/reference/performance.svg', 'README.md'])
-    expect(read(path)).not.toContain('<b>');
-  expect(read('README.md')).toContain(String.raw`"\<b\>\|\[a\]\(b)\\u000a\# \$\& \<\!-- Generated: end --\>"`);
+  for (const path of [PAGE, 'README.md']) expect(read(path)).not.toContain('<b>');
+  expect(read('README.md')).toContain(String.raw`\<b\>\|\[a\]\(b)\\u000a\# \$\& \<\!-- Generated: end --\>`);
   expect(await outdatedFiles(root)).toEqual([]);
 });
