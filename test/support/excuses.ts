@@ -41,7 +41,9 @@ export const EXCUSES = {
   degradedRead: { passes: 'a degraded read without a write at `one`', sentence: 'It may lack a write at `one`.' },
   missBehindDelete: {
     passes: "a miss below `quorum` behind the client's own unfinished delete or clear",
-    sentence: 'Behind an unfinished delete or clear, such a read may be a miss at once, even if that call fails later.',
+    sentence:
+      'A read at `primary` or `nearest` may be a miss at once behind an unfinished delete or clear, ' +
+      'even if that call fails later.',
   },
   passedWrite: {
     passes: "a read below `quorum` without the client's own write that waits for a lost or overloaded node",
