@@ -1,16 +1,14 @@
 /**
- * Gives the calls of ioredis a deadline and the failure codes of Henge's client, so that both sides count alike.
- * Its own `commandTimeout` costs a timer for each call, and does not count the wait for a pipeline.
+ * Gives the calls of ioredis a deadline, as those of Henge's client have, so that both sides count alike.
+ * Its own `commandTimeout` costs a timer for each call.
  */
-import { replyOf } from '../../import/connection.js';
 
 const SWEEP_MS = 10;
 /** ioredis keeps a call until its server responds. Beyond this many late ones, new calls fail unsent. */
 const LATE_MAX = 100_000;
 
-const failure = (code: string, message: string) => Object.assign(new Error(message), { code });
+export const failure = (code: string, message: string): Error => Object.assign(new Error(message), { code });
 const LATE = failure('DEADLINE', 'it did not respond within --deadline');
-const LOST = failure('UNREACHABLE', 'the connection failed');
 
 export class Deadlines implements Disposable {
   /** Oldest first. */
@@ -19,7 +17,11 @@ export class Deadlines implements Disposable {
   readonly #timer = setInterval(() => setImmediate((nowMs) => this.#sweep(nowMs), performance.now()), SWEEP_MS);
   #late = 0;
 
-  constructor(private readonly deadlineMs: number) {}
+  /** A call that fails in time rejects with the result of `explain`. */
+  constructor(
+    private readonly deadlineMs: number,
+    private readonly explain: (error: Error) => Error,
+  ) {}
 
   /** Hot path: two promises, an entry of a set, and one reading of the clock. */
   run<T>(send: () => Promise<T>): Promise<T> {
@@ -33,7 +35,7 @@ export class Deadlines implements Disposable {
         },
         (error) => {
           if (!this.#open.delete(call)) this.#late--;
-          reject(replyOf(error) !== '' || error instanceof SyntaxError ? error : LOST);
+          reject(this.explain(error));
         },
       );
       this.#open.add(call);

@@ -18,6 +18,8 @@ import { fieldOf, memoryWarning, numberOf, productOf, usageOf } from './info.js'
 export function redisTarget(job: Job, options: Options): Promise<Target> {
   const access = { ...redisAccessOf(options), probePrefix: job.prefix };
   return withSource(access, async (source) => {
+    // ioredis would stay in database 0 on a master that refuses SELECT.
+    for (const master of source.masters) await master.checkDatabase(access.database ?? 0);
     const infos = await infosOf(source);
     const probe = `${job.prefix}probe`;
     const connection = await source.ownerOf(Buffer.from(probe).toString('latin1')).connection(access.database);
@@ -39,7 +41,7 @@ export function redisTarget(job: Job, options: Options): Promise<Target> {
         name,
         isHenge: false,
         server: `${name} ${product.version}`,
-        client: 'ioredis, auto-pipelining',
+        client: 'ioredis, batched writes',
         nodes: replicas.reduce((sum, more) => sum + more, infos.length),
         copies: 1 + Math.min(...replicas),
         settings: {
