@@ -2,7 +2,7 @@
 import { type Generator, type Loop, type Setup, withGenerator } from './generator.js';
 
 /** The setup comes first. Every order but `stop` gets one reply. */
-export type Order = Setup | 'fill' | Loop | 'stop';
+export type Order = Setup | 'fill' | Loop | 'written' | 'stop';
 export type Reply = { readonly value: unknown } | { readonly message: string; readonly code: unknown };
 
 const stopping = new AbortController();
@@ -25,6 +25,7 @@ for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => undef
 process.on('message', (order: Order) => {
   if (order === 'stop') stopping.abort();
   else if (order === 'fill') generator?.fill().then(succeed, fail);
+  else if (order === 'written') generator?.written().then(succeed, fail);
   else if ('job' in order) withGenerator(order, stopping.signal, serve).catch(fail);
   else generator?.run(order).then(succeed, fail);
 });

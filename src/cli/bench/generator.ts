@@ -19,6 +19,7 @@ import { redisAccessOf } from './redis/access.js';
 import type { RedisRoute } from './redis/client.js';
 import { Schedule } from './schedule.js';
 import { countUnstored, type Unstored } from './unstored.js';
+import { recording, type Written } from './written.js';
 
 export interface Setup {
   readonly job: Job;
@@ -53,6 +54,8 @@ export interface Generator {
   readonly requests: number;
   fill(onProgress?: (written: number) => void): Promise<unknown>;
   run(loop: Loop, onProgress?: (progress: LoadProgress) => void): Promise<Round>;
+  /** Undefined unless it keeps a record. */
+  written(): Promise<Written | undefined>;
 }
 
 /** Connects, runs `work`, and disconnects. The signal ends a fill or a loop early. */
@@ -73,8 +76,11 @@ export async function withGenerator<T>(
     format: formatOf(job.workload),
     deadlineMs: options.deadline,
   });
+  // --keep has no clean-up, and that of --no-fill is also for the keys of an earlier run.
+  const written = options.fill && !options.keep ? new Map<string, Uint8Array>() : undefined;
   try {
-    return await work(generatorOf(setup, { driver, prefix: job.prefix }, signal));
+    const client = { driver: written ? recording(driver, written) : driver, prefix: job.prefix, written };
+    return await work(generatorOf(setup, client, signal));
   } finally {
     await driver.close();
   }
@@ -85,6 +91,7 @@ interface Client {
   /** Starts the keys that the driver gets. */
   readonly prefix: string;
   readonly cluster?: Henge;
+  readonly written?: Written | undefined;
 }
 
 function hengeClient(cluster: Henge, { job, options }: Setup): Client {
@@ -101,7 +108,7 @@ function hengeClient(cluster: Henge, { job, options }: Setup): Client {
 
 function generatorOf(
   { job, index, options }: Setup,
-  { driver, prefix, cluster }: Client,
+  { driver, prefix, cluster, written }: Client,
   signal: AbortSignal,
 ): Generator {
   const { workload, isTrace, seed, keys, ttlMsMax } = job;
@@ -117,6 +124,7 @@ function generatorOf(
   return {
     requests: plan.pass?.requests ?? 0,
     fill: (onProgress) => fill(driver, plan, { signal, ...(onProgress && { onProgress }) }),
+    written: async () => written,
     async run({ isWarmUp, turnsLeft, ...loop }, onProgress) {
       if (turnsLeft && loop.rate) schedule ??= new Schedule(loop.rate, phase, options);
       const turn = turnsLeft ? schedule?.next(turnsLeft) : undefined;

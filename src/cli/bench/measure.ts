@@ -13,6 +13,7 @@ import { withGenerators } from './processes.js';
 import { Progress } from './progress.js';
 import type { Target, Usage } from './target.js';
 import { mergeUnstored, type Unstored } from './unstored.js';
+import type { Written } from './written.js';
 
 export interface Measured {
   /** Henge comes first. */
@@ -64,8 +65,10 @@ const WARNING_MS = 5_000;
 
 export class Measurement {
   readonly #progress = new Progress();
-  /** Names of the caches whose clean-up failed. */
-  readonly #unclean: string[] = [];
+  /** The caches whose clean-up failed. */
+  readonly #unclean: { readonly name: string; readonly reason: string }[] = [];
+  /** Has no entry for a target whose generators never connected. */
+  readonly #written = new Map<Target, Written | undefined>();
 
   constructor(
     private readonly targets: readonly Target[],
@@ -87,10 +90,9 @@ export class Measurement {
       throw new Failure(`${message}. The run's keys begin with ${prefix}, and --prefix puts text before that.`);
     } finally {
       this.#progress.close();
-      for (const name of this.#unclean)
-        printNote(
-          printableLine(`${name}: The keys that begin with ${prefix} could not be deleted. They expire by themselves.`),
-        );
+      const keys = `The keys that begin with ${prefix}`;
+      for (const { name, reason } of this.#unclean)
+        printNote(printableLine(`${name}: ${keys} could not be deleted, and expire by themselves: ${reason}`));
     }
   }
 
@@ -111,7 +113,9 @@ export class Measurement {
     const target = this.targets[sides.length];
     if (target === undefined) return this.#measure(sides);
     return withGenerators({ job, options, route: target.route }, signal, (generator) =>
-      this.#connect([...sides, { target, generator, turns: [] }]),
+      this.#connect([...sides, { target, generator, turns: [] }]).finally(async () =>
+        this.#written.set(target, await generator.written()),
+      ),
     );
   }
 
@@ -142,7 +146,7 @@ export class Measurement {
       const { code, message } = error as HengeError;
       // As a Failure, a refusal keeps its code on the way out of the connection.
       if (contender.isHenge) throw code === 'REFUSED' ? Object.assign(new Failure(message), { code }) : error;
-      throw new Failure(`${contender.name} did not take the run's keys: ${message}`);
+      throw new Failure(printableLine(`${contender.name} did not take the run's keys: ${message}`));
     }
   }
 
@@ -214,7 +218,11 @@ export class Measurement {
     if (this.options.keep) return;
     this.#progress.show(this.signal.aborted ? 'cleaning up; Ctrl-C again leaves the keys to expire' : 'cleaning up');
     await Promise.all(
-      this.targets.map((target) => target.clear().catch(() => this.#unclean.push(target.contender.name))),
+      this.targets.map((target) =>
+        target
+          .clear(this.#written.has(target) ? this.#written.get(target) : new Map())
+          .catch(({ message }: Error) => this.#unclean.push({ name: target.contender.name, reason: message })),
+      ),
     );
   }
 }

@@ -6,6 +6,7 @@ import type { PassCounts } from './first-pass.js';
 import { type Generator, type Round, type Setup, withGenerator } from './generator.js';
 import type { Order, Reply } from './generator-process.js';
 import { mergeUnstored } from './unstored.js';
+import { mergeWritten, type Written } from './written.js';
 
 /** No generator sends anything after this has settled. */
 export async function withGenerators<T>(
@@ -16,10 +17,19 @@ export async function withGenerators<T>(
   const { processes } = setup.job;
   if (processes === 1) return withGenerator({ ...setup, index: 0 }, signal, work);
   const children = Array.from({ length: processes }, () => new Child());
-  const askAll = <R>(orderOf: (index: number) => Order) =>
-    Promise.all(children.map((child, index) => child.ask<R>(orderOf(index))));
   const stop = () => {
     for (const child of children) child.send('stop');
+  };
+  // After a failure it waits for the others, so that no late reply is taken for that to the next order.
+  const askAll = async <R>(orderOf: (index: number) => Order) => {
+    const replies = children.map((child, index) => child.ask<R>(orderOf(index)));
+    try {
+      return await Promise.all(replies);
+    } catch (error) {
+      stop();
+      await Promise.allSettled(replies);
+      throw error;
+    }
   };
   signal.addEventListener('abort', stop);
   try {
@@ -33,6 +43,11 @@ export async function withGenerators<T>(
       fill: () => askAll(() => 'fill'),
       run: (loop) =>
         askAll<Round>((index) => ({ ...loop, rate: loop.rate && loop.rate * shareOf(index) })).then(merged),
+      async written() {
+        // A process that has died took its record with it.
+        const parts = await askAll<Written | undefined>(() => 'written').catch(() => undefined);
+        return parts?.every((part) => part !== undefined) ? mergeWritten(parts) : undefined;
+      },
     });
   } finally {
     signal.removeEventListener('abort', stop);

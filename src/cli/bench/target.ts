@@ -1,6 +1,7 @@
 /** A cache that `henge bench` measures, apart from the load: what it is, how much room it has, and its clean-up. */
 import type { Contender } from '../../bench/report/index.js';
 import type { RedisRoute } from './redis/client.js';
+import type { Written } from './written.js';
 
 export interface Target {
   readonly contender: Contender;
@@ -13,8 +14,8 @@ export interface Target {
   readonly notes: readonly string[];
   /** Undefined if the cache does not tell, so that one that fails under the load still gets its result. */
   usage(): Promise<Usage | undefined>;
-  /** Deletes the run's keys. */
-  clear(): Promise<void>;
+  /** Deletes the run's keys. `written` is undefined if it is not known which of them exist. */
+  clear(written: Written | undefined): Promise<void>;
 }
 
 /** Sums over Henge's nodes, or over the masters of a Redis. */

@@ -1,6 +1,6 @@
 /**
- * Deletes a run's keys from a Redis. They are numbered, so they can be deleted by name. That needs no SCAN, and spares
- * a large server a walk over all its keys. A server with fewer keys than the run has names is scanned instead.
+ * Deletes a run's keys from a Redis by name. That needs no SCAN, and spares a large server a walk over all its keys.
+ * If it is not known which keys were written, every name is deleted, or a server with fewer keys than that is scanned.
  */
 import { inLanes } from '../../../bench/load/index.js';
 import { digitsOf } from '../../../bench/workload/index.js';
@@ -8,6 +8,7 @@ import type { Access } from '../../import/address.js';
 import type { Source } from '../../import/source.js';
 import { type Job, WARM_UP, WARM_UP_KEYS } from '../job.js';
 import type { Usage } from '../target.js';
+import { keysIn, type Written } from '../written.js';
 import { openRedis, type RedisRoute } from './client.js';
 
 interface Server {
@@ -15,24 +16,38 @@ interface Server {
   readonly route: RedisRoute;
   readonly source: Source;
   readonly usage: Usage | undefined;
+  readonly written: Written | undefined;
 }
 
 type Remove = (keys: Iterable<string>) => Promise<void>;
 
 /** Keys of one SCAN, and deletes under way at once: about a millisecond of the server's time. */
 const BATCH = 500;
+/** A few keys that cannot be deleted must not keep the others. So many failures mean that the server is gone. */
+const FAILURES_MAX = BATCH;
 
+/** @throws the first failure */
 export async function clearRedis(job: Job, server: Server): Promise<void> {
-  const { access, route, usage } = server;
+  const { access, route } = server;
   const driver = await openRedis(access, route, { format: 'text', deadlineMs: access.timeoutMs });
-  const remove: Remove = (keys) => inLanes(keys, BATCH, driver.delete);
+  const errors: unknown[] = [];
+  const note = (error: unknown) => {
+    if (errors.push(error) >= FAILURES_MAX) throw errors[0];
+  };
   try {
-    if (usage !== undefined && usage.items < job.keys && (await removeScanned(job, server, remove))) return;
-    await remove(namesOf(job, job.prefix, job.keys));
-    if (job.isTrace) await remove(namesOf(job, job.prefix + WARM_UP, WARM_UP_KEYS));
+    await removeAll(job, server, (keys) => inLanes(keys, BATCH, (key) => driver.delete(key).catch(note)));
   } finally {
     await driver.close();
   }
+  if (errors.length > 0) throw errors[0];
+}
+
+async function removeAll(job: Job, server: Server, remove: Remove): Promise<void> {
+  const { usage, written } = server;
+  if (written !== undefined) return remove(keysIn(written));
+  if (usage !== undefined && usage.items < job.keys && (await removeScanned(job, server, remove))) return;
+  await remove(namesOf(job, job.prefix, job.keys));
+  if (job.isTrace) await remove(namesOf(job, job.prefix + WARM_UP, WARM_UP_KEYS));
 }
 
 function* namesOf({ workload }: Job, prefix: string, keys: number): Iterable<string> {

@@ -69,9 +69,9 @@ export function redisTarget(job: Job, options: Options): Promise<Target> {
         hasCounters && !route.hasScripts && `${name} refuses scripts, so each increment took INCR and PEXPIRE.`,
       ].filter((note) => typeof note === 'string'),
       usage: async () => before && withSource(access, infosOf).then(usageOf, () => undefined),
-      clear: () =>
+      clear: (written) =>
         withSource(access, async (now) =>
-          clearRedis(job, { access, route, source: now, usage: usageOf(await infosOf(now)) }),
+          clearRedis(job, { access, route, source: now, usage: usageOf(await infosOf(now)), written }),
         ),
     };
   });
