@@ -27,6 +27,7 @@ export function mergeResults(results: readonly LoadResult[], arrangement: Arrang
     perSecond: sum((one) => one.reads + one.writes) / seconds || 0,
     failed: sum((one) => one.failed),
     failures: Object.fromEntries([...codes].map((code) => [code, sum((one) => one.failures[code] ?? 0)])),
+    reasons: Object.fromEntries(results.toReversed().flatMap(({ reasons = {} }) => Object.entries(reasons))),
     warmupCalls: sum((one) => one.warmupCalls),
     warmupFailed: sum((one) => one.warmupFailed),
     hits: sum((one) => one.hits),

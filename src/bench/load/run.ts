@@ -37,6 +37,8 @@ export interface LoadResult {
   readonly failed: number;
   /** By code. NOT_STARTED counts calls of an open loop that were due and found no room until the end. */
   readonly failures: Readonly<Record<string, number>>;
+  /** The message of the first failure with each code. */
+  readonly reasons?: Readonly<Record<string, string>>;
   readonly warmupCalls: number;
   readonly warmupFailed: number;
   /** Successful calls. */
@@ -153,6 +155,7 @@ function resultOf(
     perSecond: (latencies.count * 1000) / elapsedMs || 0,
     failed: tally.failed + unstarted,
     failures: { ...Object.fromEntries(tally.failures), ...(unstarted > 0 && { NOT_STARTED: unstarted }) },
+    reasons: Object.fromEntries(tally.reasons),
     warmupCalls: warmup.operations + warmup.unstarted,
     warmupFailed: warmup.failed + warmup.unstarted,
     hits: tally.hits,

@@ -11,7 +11,7 @@ export type Outcome =
   | 'miss'
   | 'written'
   | { readonly hits: number; readonly misses: number }
-  | { readonly failure: string };
+  | { readonly failure: string; readonly reason?: string | undefined };
 
 export interface Sample {
   /** Start of the sample, from the start of the load. */
@@ -37,6 +37,8 @@ interface Sampling {
 const SAMPLES_MAX = 10_000;
 /** Bounds the codes of a client whose errors are all different. */
 const CODES_MAX = 50;
+/** Enough for a sentence. An error may quote a whole value. */
+const REASON_LENGTH_MAX = 300;
 
 export class Tally {
   /** Operations that ended, the failed ones included. */
@@ -46,6 +48,8 @@ export class Tally {
   hits = 0;
   misses = 0;
   readonly failures = new Map<string, number>();
+  /** The message of the first failure with each code. */
+  readonly reasons = new Map<string, string>();
   /** Open loop: operations that were due but never started, because `inFlight` others were under way. */
   unstarted = 0;
   readonly readLatencies = new Latencies(FINE_STEPS);
@@ -89,7 +93,7 @@ export class Tally {
     else if (outcome === 'miss') this.misses++;
     else if (outcome !== 'written') {
       if ('failure' in outcome) {
-        this.fail(outcome.failure);
+        this.fail(outcome.failure, outcome.reason);
         return;
       }
       this.hits += outcome.hits;
@@ -146,9 +150,10 @@ export class Tally {
     this.sampleOldestMs = Number.POSITIVE_INFINITY;
   }
 
-  private fail(code: string): void {
+  private fail(code: string, reason: string | undefined): void {
     const counted = this.failures.has(code) || this.failures.size < CODES_MAX ? code : 'OTHER';
     this.failures.set(counted, (this.failures.get(counted) ?? 0) + 1);
+    if (reason && !this.reasons.has(counted)) this.reasons.set(counted, reason.slice(0, REASON_LENGTH_MAX));
     this.failed++;
     this.sampleFailed++;
   }
@@ -177,5 +182,6 @@ export class Tally {
 /** Names a failure by the error's code, by the first word of a Redis error (CLUSTERDOWN), or by its class. */
 export function failureOf(error: unknown): Outcome {
   const { code, name, message } = (error ?? {}) as { code?: unknown; name?: string; message?: string };
-  return { failure: typeof code === 'string' ? code : (/^[A-Z]{3,}\b/.exec(message ?? '')?.[0] ?? name ?? 'Error') };
+  const failure = typeof code === 'string' ? code : (/^[A-Z]{3,}\b/.exec(message ?? '')?.[0] ?? name ?? 'Error');
+  return { failure, reason: message };
 }

@@ -64,6 +64,7 @@ export function findingsOf(side: Side, job: Job, options: Options): string[] {
     ...pauseNotes(result.pausedMs),
     side.warmUp && failuresOf('In the warm-up', side.warmUp),
     ...side.steps.map((step) => failuresOf(`At ${count(step.rate)} calls per second of the rising load`, step.result)),
+    ...reasonsOf(side),
     evictions > 0 && `The cache evicted ${itemCount(evictions)} during the run.`,
     ...target.notes,
   ].filter((sentence) => typeof sentence === 'string');
@@ -72,6 +73,13 @@ export function findingsOf(side: Side, job: Job, options: Options): string[] {
 function failuresOf(when: string, { failed, calls, failures }: LoadResult): string | false {
   const codes = Object.entries(failures).map(([code, times]) => `${count(times)} ${code}`);
   return failed > 0 && `${when}, ${count(failed)} of ${count(calls)} calls failed: ${codes.join(', ')}.`;
+}
+
+/** One sentence for each code, whether its calls failed in the measurement or outside it. */
+function reasonsOf({ result, warmUp, steps }: Side): string[] {
+  const results = [...steps.map((step) => step.result), warmUp, result];
+  const reasons = new Map(results.flatMap((one) => Object.entries(one?.reasons ?? {})));
+  return Array.from(reasons, ([code, reason]) => `A call that failed with ${code} got this error: "${reason}".`);
 }
 
 function replayOf(side: Side): string | undefined {

@@ -127,6 +127,13 @@ test('failures outside the measurement are named, and leave the status', async (
   expect(problems).toEqual([]);
 });
 
+test.each([3, 30, 141])("the server's reason for refusing call %i is in every output", async (refused) => {
+  const server: Server = (call) => (call === refused ? Promise.reject(new Error('ERR quota\x1b[2J')) : after(1));
+  const { text, json, report } = await run([server], { warmup: 1_000, report: 'report.json' });
+  for (const output of [text, json.notes.join(), report.notes?.join()]) expect(output).toContain('ERR quota');
+  expect(text).not.toContain('\x1b[2J');
+});
+
 test("the report's command has the deadline and the thresholds", async () => {
   const { report } = await run([fast], { maxP99: 2.5, maxFailures: { limit: 0.07, isShare: true } });
   expect(report.command).toContain('--warmup 0ms --deadline 20000ms --max-p99 2.5ms --max-failures 7%');
