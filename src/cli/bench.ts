@@ -14,6 +14,7 @@ import { renderHtml } from '../bench/html/index.js';
 import { printable, type Report } from '../bench/report/index.js';
 import { PRESET_NAMES, PRESETS, presetText } from '../bench/workload/index.js';
 import { parseDuration as parseTime } from '../formats/units.js';
+import { caveatsOf } from './bench/caveats.js';
 import { differencesOf, reportOf } from './bench/cluster-report.js';
 import { hengeTarget } from './bench/henge-target.js';
 import { IN_FLIGHT_CLOSED, IN_FLIGHT_OPEN, type Job, jobOf, KEYS, NAMESPACE, type Options } from './bench/job.js';
@@ -153,7 +154,9 @@ async function bench(options: Options, command: Command): Promise<void> {
   const isCompared = measured.sides.length > 1;
   const report = isCompared || files.length > 0 ? reportOf(measured, job, options) : undefined;
   const verdict = isCompared && report ? [...differencesOf(measured), ...drawVerdict(report)] : undefined;
-  const lines = [...drawSummary(measured, job, options), ...(verdict ? ['', ...verdict] : [])];
+  // A verdict has the caveats among its warnings.
+  const closing = verdict ?? caveatsOf(measured, job, options).map(printable);
+  const lines = [...drawSummary(measured, job, options), ...(closing.length > 0 ? ['', ...closing] : [])];
   printResult(options, { ...summaryOf(measured, job, options), verdict }, lines.join('\n'));
   for (const note of unstoredNotes(measured.sides[0].unstored)) process.stderr.write(`Warning: ${printable(note)}\n`);
   for (const { path, render } of files) {

@@ -29,6 +29,8 @@ export interface Report {
   readonly timelines: readonly Timeline[];
   /** Whole sentences that a reader needs to judge the figures, such as a choice that favours one side. */
   readonly notes?: readonly string[];
+  /** Whole sentences that limit what the figures prove. They stand beside the verdict. */
+  readonly caveats?: readonly string[];
 }
 
 export type ContenderId = string;

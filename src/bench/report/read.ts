@@ -153,4 +153,5 @@ const REPORT = z.object({
     }),
   ),
   notes: z.array(text).optional(),
+  caveats: z.array(text).optional(),
 });

@@ -303,6 +303,7 @@ function warningsOf(report: Report): string[] {
   return [
     ...(report.isQuick ? ['This is a quick run: its rounds are too short and too few for a claim.'] : []),
     ...(report.notes ?? []).filter((note) => MISSING.test(note)),
+    ...(report.caveats ?? []),
     ...slowJoinWarnings(report, isHenge),
     ...stallWarnings(report),
     ...findingsOf(report).flatMap((finding) => idleWarningOf(finding) ?? []),

@@ -24,7 +24,7 @@ export const NAMES = [
   ...['ttl', 'rate', 'inFlight', 'values', 'trace', 'requests', 'columns', 'levels', 'tags'],
 ] as const;
 type Fields = Partial<Record<(typeof NAMES)[number], Field>>;
-type Calls = Pick<Workload, 'keys' | 'mix' | 'batch' | 'distribution' | 'values' | 'traceNotes'>;
+type Calls = Pick<Workload, 'keys' | 'mix' | 'batch' | 'distribution' | 'values' | 'traceNotes' | 'traceCaveats'>;
 
 /** Keys have eight digits. */
 const KEYS_MAX = 100_000_000;
@@ -112,8 +112,9 @@ async function tracedCalls(file: Field | string, fields: Fields, folder: string)
     ttl: ttl?.text(),
     count: count?.text(),
   };
+  const hasValues = values !== undefined;
   const path = typeof file === 'string' ? file : pathOf(file, folder);
-  const trace = await readTrace(path, requestsMax, { sizeMax: VALUE_BYTES_MAX, columns });
+  const trace = await readTrace(path, requestsMax, { sizeMax: VALUE_BYTES_MAX, columns, hasValues });
   const { items, isCut, script, mix, valueBytes, hasSizes } = trace;
   if (trace.columns === undefined) fields.columns?.refuse('applies only to a trace in text');
   return {
@@ -122,7 +123,7 @@ async function tracedCalls(file: Field | string, fields: Fields, folder: string)
     batch: 1,
     distribution: { kind: 'trace', items, isCut, script },
     values: values ?? (hasSizes ? { kind: 'traced', bytes: valueBytes } : DEFAULT_VALUES),
-    traceNotes: notesOn(trace, values !== undefined),
+    ...notesOn(trace, hasValues),
   };
 }
 

@@ -4,10 +4,11 @@
  * A capture begins in a warm cache, so it reads keys that it never writes. In an empty cache these reads would miss
  * for ever, and misses are cheaper than hits. So a key that is read before any write counts as warm, unless the read
  * missed. If the trace does not tell, a `set` as the key's next request is taken for the app's response to a miss.
+ * Both guesses may be wrong, so the reads that rest on them are counted.
  */
 import { doubled, KeyNumbers } from './key-numbers.js';
 import type { Request } from './request.js';
-import { type Mix, OPERATION_KINDS, SAME_CALL, type TracedRequests, Trait } from './workload.js';
+import { isRead, type Mix, OPERATION_KINDS, SAME_CALL, type TracedRequests, Trait } from './workload.js';
 
 export interface Recording extends TracedRequests {
   /** A `getMany` counts once. */
@@ -19,6 +20,8 @@ export interface Recording extends TracedRequests {
   /** Keys without a size, and the size that they got. */
   readonly unsized: { readonly keys: number; readonly bytes: number };
   readonly warmKeys: number;
+  /** Keys that were read, and those among them whose result the trace does not tell and no write explains. */
+  readonly reads: { readonly all: number; readonly guessedHits: number; readonly guessedMisses: number };
 }
 
 /** Of all calls together. Each takes up to 9 bytes. */
@@ -27,12 +30,15 @@ export const REQUESTED_KEYS_MAX = 50_000_000;
 const TTL_MS_MAX = 2 ** 32 - 1;
 /** Beside the bits of `Trait`: later requests do not change WARM. */
 const SETTLED = 0x80;
+/** The key is WARM by a guess, and has not been written since. */
+const GUESSED = 0x40;
 const INITIAL_LENGTH = 1_024;
 const SIZES_SAMPLED = 100_000;
 
 export class Recorder {
   readonly #numbers = new KeyNumbers();
   readonly #callsByKind = OPERATION_KINDS.map(() => 0);
+  readonly #reads = { all: 0, guessedHits: 0, guessedMisses: 0 };
   #items = new Uint32Array(INITIAL_LENGTH);
   #kinds = new Uint8Array(INITIAL_LENGTH);
   #ttlsMs = new Uint32Array(INITIAL_LENGTH);
@@ -74,8 +80,8 @@ export class Recorder {
     const script = this.#hasScript
       ? { kinds: this.#kinds.subarray(0, length), ttlsMs: this.#ttlsMs.subarray(0, length), traits }
       : undefined;
-    const items = this.#items.subarray(0, length);
-    return { items, script, isCut: this.#isCut, calls, mix, valueBytes, hasSizes, unsized, warmKeys };
+    const [items, reads] = [this.#items.subarray(0, length), this.#reads];
+    return { items, script, isCut: this.#isCut, calls, mix, valueBytes, hasSizes, unsized, warmKeys, reads };
   }
 
   #add(request: Request): void {
@@ -90,7 +96,15 @@ export class Recorder {
     this.#kinds[at] = isSameCall ? SAME_CALL : code;
     if (ttlMs) this.#ttlsMs[at] = Math.min(Math.ceil(ttlMs), TTL_MS_MAX);
     if (size !== undefined) this.#sizes[item] = Math.max(size, 1, this.#sizes[item] as number);
-    this.#traits[item] = traitsAfter(this.#traits[item] as number, request);
+    const before = this.#traits[item] as number;
+    const after = traitsAfter(before, request);
+    this.#traits[item] = after;
+    if (isRead(kind) || kind === 'getOrSet') this.#reads.all++;
+    if (isRead(kind) && after & GUESSED) this.#reads.guessedHits++;
+    if (before & Trait.WARM && !(after & Trait.WARM)) {
+      this.#reads.guessedHits--;
+      this.#reads.guessedMisses++;
+    }
     this.#hasScript ||= kind !== 'getOrSet' || Boolean(ttlMs);
     if (isSameCall) return;
     this.#calls++;
@@ -98,14 +112,15 @@ export class Recorder {
   }
 }
 
-function traitsAfter(traits: number, { kind, isHit }: Request): number {
+function traitsAfter(before: number, { kind, isHit }: Request): number {
+  const traits = (isRead(kind) && isHit === undefined) || kind === 'touch' ? before : before & ~GUESSED;
   if (kind === 'increment') return traits | Trait.COUNTER | SETTLED;
   if (traits & SETTLED) return traits;
   if (kind === 'set') return SETTLED;
   if (traits & Trait.WARM) return traits | SETTLED;
   if (kind === 'touch') return traits;
-  if ((kind !== 'get' && kind !== 'getMany') || isHit === false) return SETTLED;
-  return isHit ? Trait.WARM | SETTLED : Trait.WARM;
+  if (!isRead(kind) || isHit === false) return SETTLED;
+  return Trait.WARM | (isHit ? SETTLED : GUESSED);
 }
 
 function medianSize(sizes: Uint32Array): number {

@@ -45,16 +45,27 @@ export class Omissions {
   readonly #commands = new Map<string, number>();
   readonly #others = new Map<string, number>();
   #firstUnreadable = 0;
+  /** The trace's requests that are not replayed. */
+  leftOut = 0;
+  /** Calls beyond the first that a command became, as MSET does. */
+  extraCalls = 0;
 
-  skip(command: string): void {
+  skip(command: string, count = 1): void {
+    this.leftOut += count;
     const hasRoom = this.#commands.has(command) || this.#commands.size < NAMES_MAX;
     const name = hasRoom && /^[\w.-]{1,32}$/.test(command) ? command : 'others';
-    this.#commands.set(name, (this.#commands.get(name) ?? 0) + 1);
+    this.#commands.set(name, (this.#commands.get(name) ?? 0) + count);
   }
 
   unreadable(line: number): void {
     this.#firstUnreadable ||= line;
-    this.add(`lines that are cut off or are no requests, from line ${this.#firstUnreadable} on`);
+    this.lose(`lines that are cut off or are no requests, from line ${this.#firstUnreadable} on`, 1);
+  }
+
+  /** For requests that the file does not hold in full. */
+  lose(what: string, count: number): void {
+    this.leftOut += count;
+    this.add(what, count);
   }
 
   add(what: string, count = 1): void {

@@ -9,6 +9,7 @@ import { doubtsAbout } from './trace-doubts.js';
 import {
   type Columns,
   columnName,
+  evidentSizeColumn,
   HOW_TO_CHOOSE,
   isTwitter,
   type Layout,
@@ -23,6 +24,8 @@ import { OperationColumns } from './trace-operations.js';
 export interface CsvOptions {
   readonly sizeMax?: number | undefined;
   readonly columns?: Columns | undefined;
+  /** The workload has values of its own, so sizes are read only to tell hits from misses. */
+  readonly hasValues?: boolean;
 }
 
 /** Enough rows to tell Twitter's format again for each piece. */
@@ -30,13 +33,14 @@ const TWITTER_ROWS = 1_000;
 const SIZE_MAX = 2 ** 32 - 1;
 
 /** @throws CsvError, also while the requests are read */
-export function csvRequests(text: string, { sizeMax = SIZE_MAX, columns = {} }: CsvOptions = {}): TextTrace {
+export function csvRequests(text: string, options: CsvOptions = {}): TextTrace {
+  const { sizeMax = SIZE_MAX, columns = {}, hasValues = false } = options;
   const layout = layoutOf(text, columns);
   const { delimiter, keyColumn, queryColumn, sizeColumn } = layout;
   const named = (column: number) => (delimiter === WHOLE_LINES ? 'whole lines' : columnName(layout, column));
   const queries = queryColumn === NO_COLUMN ? '' : ` and ${named(queryColumn)}`;
   const sizes = sizeColumn === NO_COLUMN ? '' : `, sizes from ${named(sizeColumn)}`;
-  const operations = new OperationColumns(layout, columns);
+  const operations = new OperationColumns(layout, columns, hasValues ? evidentSizeColumn(layout) : sizeColumn);
   const { used, ignored, omissions } = operations;
   const rowsIn = rowReader(delimiter);
   return textTrace(text, {

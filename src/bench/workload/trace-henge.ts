@@ -31,7 +31,8 @@ export function hengeMonitorReader(): TextReader {
       for (const { text, line } of linesIn(piece)) {
         const event = eventOf(text);
         if (event.kind === 'request') yield* requestsOf(event, omissions);
-        else if (event.kind === 'dropped') omissions.add('requests that the monitor dropped', Number(event.count) || 0);
+        else if (event.kind === 'dropped')
+          omissions.lose('requests that the monitor dropped', Number(event.count) || 0);
         else if (event.kind === 'gap') omissions.add('gaps in the capture');
         else if (event.kind !== 'watching') omissions.unreadable(line);
       }

@@ -57,6 +57,7 @@ const ROWS_BEFORE_HEADER_MAX = 10;
 const SAMPLE_ROWS_MAX = 100_000;
 /** The sixth of seven columns in Twitter's cache traces: time, key, key size, value size, client, operation, TTL. */
 const TWITTER_OPERATION = /^(gets?|set|add|replace|cas|append|prepend|delete|incr|decr)$/i;
+const TWITTER_SIZE_COLUMN = 3;
 
 /** @throws CsvError */
 export function layoutOf(text: string, columns: Columns): Layout {
@@ -181,16 +182,27 @@ function keyColumnOf({ line, fields }: Row, sample: readonly Row[]): number {
   return column;
 }
 
-function sizeColumnOf({ line, fields }: Row, sample: readonly Row[]): number {
+function sizeColumnOf(header: Row, sample: readonly Row[]): number {
+  const [column = NO_COLUMN, ...rivals] = sizeColumnsOf(header, sample);
+  if (rivals.length === 0) return column;
+  const names = [column, ...rivals].map((each) => JSON.stringify(header.fields[each])).join(' or ');
+  throw new CsvError(header.line, `the size could be ${names}; ${HOW_TO_CHOOSE}`);
+}
+
+function sizeColumnsOf({ fields }: Row, sample: readonly Row[]): number[] {
   const plain = plainSizeColumn(fields);
-  if (plain >= 0) return plain;
+  if (plain >= 0) return [plain];
   const hasNumbers = (column: number) => sample.some((row) => /^\d/.test(row.fields[column] ?? ''));
   const named = loggedSizeColumns(fields).filter(hasNumbers);
   const bodies = named.filter((column) => isBodySize(fields[column] ?? ''));
-  const [column = NO_COLUMN, ...rivals] = bodies.length > 0 ? bodies : named;
-  if (rivals.length === 0) return column;
-  const names = [column, ...rivals].map((each) => JSON.stringify(fields[each])).join(' or ');
-  throw new CsvError(line, `the size could be ${names}; ${HOW_TO_CHOOSE}`);
+  return bodies.length > 0 ? bodies : named;
+}
+
+/** The column that clearly has sizes, also if the layout does not read them. */
+export function evidentSizeColumn({ header, sample }: Layout): number {
+  if (header === undefined) return isTwitter(sample) ? TWITTER_SIZE_COLUMN : NO_COLUMN;
+  const [column = NO_COLUMN, ...rivals] = sizeColumnsOf(header, sample);
+  return rivals.length === 0 ? column : NO_COLUMN;
 }
 
 export const isTwitter = (sample: readonly Row[]): boolean =>
@@ -210,7 +222,8 @@ function withoutHeader(sample: readonly Row[], { key, size }: Columns): Omit<Lay
   const [first = { line: 1, fields: ['', ''], isNote: false }, second] = sample;
   const isList = sample.every(({ fields }) => fields.length === 1);
   const usual = isList || key !== undefined ? NO_COLUMN : 0;
-  const sizeColumn = size !== undefined ? chosen(size, undefined, first) : isTwitter(sample) ? 3 : usual;
+  const sizeColumn =
+    size !== undefined ? chosen(size, undefined, first) : isTwitter(sample) ? TWITTER_SIZE_COLUMN : usual;
   const keyColumn = key !== undefined ? chosen(key, undefined, first) : isList || sizeColumn === 1 ? 0 : 1;
   const isAssumed = key === undefined && sizeColumn <= 0 && !isList && !isTwitter(sample) && size !== '1';
   // Columns that are given by number may have names that mean nothing to us.

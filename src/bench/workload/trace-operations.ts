@@ -4,14 +4,15 @@
  *     Twitter, no header:  time, key, key size, value size, client, operation, TTL
  *     Meta:                op_time,key,key_size,op,op_count,size,cache_hits,ttl
  *
- * Both give TTLs in seconds, with 0 for none, and the size 0 for a read that missed.
+ * Both give TTLs in seconds, with 0 for none, and the size 0 for a read that missed. Other logs have a size in every
+ * row, so a size means a hit only in Twitter's format, or if some read has the size 0.
  */
 import { parseDuration } from '../../formats/units.js';
 import { CsvError, type Row, widthOf } from './csv.js';
 import { Omissions, type Request } from './request.js';
 import { type Columns, chosen, columnName, isTwitter, type Layout, NO_COLUMN } from './trace-layout.js';
 import { bytesOf, isMissing, plainName } from './trace-names.js';
-import { OPERATION_KINDS, type OperationKind } from './workload.js';
+import { isRead, OPERATION_KINDS, type OperationKind } from './workload.js';
 
 /** The words of memcached, CacheLib, Redis, HTTP and YCSB. */
 const WORDS: Partial<Record<OperationKind, string>> = {
@@ -45,17 +46,22 @@ export class OperationColumns {
   /** In the order of `ROLES`. */
   readonly #chosen: readonly number[];
   readonly #ttlUnitMs: number;
+  readonly #isSizeHit: boolean;
 
   /** @throws CsvError */
   constructor(
     private readonly layout: Layout,
     private readonly columns: Columns,
+    private readonly sizeColumn: number,
   ) {
     const { header, sample } = layout;
     const first = header ?? sample[0];
     this.#chosen = ROLES.map(({ role }) => (first ? chosen(columns[role] ?? 'none', header, first) : NO_COLUMN));
     const ttlName = plainName(header?.fields[this.#chosen[1] ?? NO_COLUMN] ?? '');
     this.#ttlUnitMs = TTL_UNITS.find(([name]) => name.test(ttlName))?.[1] ?? 1_000;
+    const isMiss = (row: Row) =>
+      isRead(kindNamed(row.fields[this.#chosen[0] ?? NO_COLUMN] ?? '')) && this.#bytesIn(row) === 0;
+    this.#isSizeHit = isTwitter(sample) || sample.some(isMiss);
   }
 
   /** Such as `operations from column "op"`. */
@@ -91,17 +97,30 @@ export class OperationColumns {
       column < 0 ? undefined : (row.fields[column] ?? ''),
     );
     const kind = word === undefined ? 'getOrSet' : kindNamed(word);
-    if (kind === undefined) return this.omissions.skip(word ?? '');
     const repeats = isMissing(count) ? 1 : wholeNumber(count);
+    if (kind === undefined) return this.omissions.skip(word ?? '', repeats);
     if (repeats === undefined)
       throw new CsvError(
         row.line,
         `the count ${JSON.stringify(count)} is not a whole number; correct or remove the row`,
       );
-    const isAbsent = size === 0 && kind !== 'set' && kind !== 'getOrSet';
+    const bytes = size ?? this.#bytesIn(row);
+    const isAbsent = bytes === 0 && kind !== 'set' && kind !== 'getOrSet';
+    const isFound = this.#isSizeHit && isRead(kind) && bytes !== undefined;
     const ttlMs = this.#ttlMsOf(ttl, row.line);
-    const request = { id, kind, ttlMs, size: isAbsent ? undefined : size, isHit: isAbsent ? false : undefined };
+    const request = {
+      id,
+      kind,
+      ttlMs,
+      size: isAbsent ? undefined : size,
+      isHit: isAbsent ? false : isFound || undefined,
+    };
     for (let made = 0; made < repeats; made++) yield request;
+  }
+
+  #bytesIn({ fields }: Row): number | undefined {
+    const cell = fields[this.sizeColumn];
+    return cell === undefined ? undefined : bytesOf(cell);
   }
 
   #ttlMsOf(cell: string, line: number): number {

@@ -86,6 +86,7 @@ export function redisMonitorReader(hasSizes: boolean, sizeMax: number | undefine
     if (requests.length === 0) omissions.skip(name);
     else if (isConditional(name, args))
       omissions.add('writes that are replayed without their NX, XX or other condition');
+    omissions.extraCalls += Math.max(0, requests.filter(({ isSameCall }) => !isSameCall).length - 1);
     return requests.map(({ id, kind, size, ttlMs, isSameCall = false }) => {
       if (hasSizes) checkSize(line, size, sizeMax);
       return { id: `${start[2]} ${id}`, kind, size: hasSizes ? size : undefined, ttlMs, isSameCall };

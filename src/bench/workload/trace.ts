@@ -20,6 +20,8 @@ export interface RecordedTrace extends Recording, Pick<TextReader, 'ignored'> {
   readonly columns: string | undefined;
   /** Reasons to doubt that the file was read as it was meant. */
   readonly warnings: readonly string[];
+  /** The requests of the file that were read, and those of them that are not replayed. */
+  readonly coverage: { readonly requests: number; readonly leftOut: number };
 }
 
 /** A shorter trace may well have no key twice. */
@@ -45,7 +47,10 @@ export async function readTrace(file: string, requestsMax: number, options: CsvO
     ...(isUnique ? ['no key is requested twice, so these may not be the keys'] : []),
     ...(hasSizes && unsized.keys > 0 ? [`keys without any size get ${size}: ${figure(unsized.keys)}`] : []),
   ];
-  return { ...trace, columns: reader?.columns, ignored: reader?.ignored, warnings };
+  const { leftOut = 0, extraCalls = 0 } = reader?.omissions ?? {};
+  // The cut may fall within a command, whose later calls were then not recorded.
+  const coverage = { requests: Math.max(1, trace.calls - extraCalls) + leftOut, leftOut };
+  return { ...trace, columns: reader?.columns, ignored: reader?.ignored, warnings, coverage };
 }
 
 /** Resolves to the reader that it used, if the file is text. */

@@ -4,6 +4,8 @@ import type { AckLevel, ReadLevel } from '../../client/index.js';
 export const OPERATION_KINDS = ['get', 'set', 'delete', 'increment', 'getMany', 'touch', 'getOrSet'] as const;
 export type OperationKind = (typeof OPERATION_KINDS)[number];
 
+export const isRead = (kind: OperationKind | undefined): boolean => kind === 'get' || kind === 'getMany';
+
 /** Bounds the memory that values by size are cut from. */
 export const VALUE_BYTES_MAX = 64 * 1_024 * 1_024;
 
@@ -17,6 +19,8 @@ export interface Workload {
   readonly id: string;
   /** Sentences on how a trace was read, with text from its file. The description ends with them. */
   readonly traceNotes?: readonly string[];
+  /** Those of the notes that limit what a replay proves. They stand beside its verdict. */
+  readonly traceCaveats?: readonly string[];
   readonly keys: number;
   /** Calls per second of an open loop. Without it, the loop is closed. */
   readonly rate?: number;

@@ -8,6 +8,7 @@ import {
   type Report,
 } from '../../bench/report/index.js';
 import { copyCount, count, duration, latency, nodeCount } from '../terminal.js';
+import { caveatsOf } from './caveats.js';
 import { about, findingsOf, hitRatioOf, hitRatioText, interruptionOf } from './findings.js';
 import type { Job, Options } from './job.js';
 import type { Measured, Side } from './measure.js';
@@ -55,6 +56,7 @@ export function reportOf(measured: Measured, job: Job, options: Options): Report
     curves: [...curves, ...risingLoadOf(measured, job)],
     timelines: [],
     notes: notesOf(measured, job, options),
+    caveats: caveatsOf(measured, job, options),
   };
 }
 

@@ -52,12 +52,7 @@ export function findingsOf(side: Side, job: Job, options: Options): string[] {
   const evictions = after && target.before ? after.evictions - target.before.evictions : 0;
   return [
     replayOf(side),
-    job.isTrace &&
-      (options.keep || !options.fill) &&
-      'Keys that an earlier --keep left count as hits of the first pass.',
-    job.isTrace &&
-      job.keys < job.workload.keys &&
-      "--keys folded the trace's keys into fewer, which raises the hit ratio.",
+    ...inflationsOf(job, options),
     isGeneratorLimit(side) &&
       `The generator was the limit: its event loop was ${percent(result.busyShare, 1)} busy, so the cache may serve ` +
         'more. Raise --processes if this machine has idle cores.',
@@ -68,6 +63,15 @@ export function findingsOf(side: Side, job: Job, options: Options): string[] {
     evictions > 0 && `The cache evicted ${itemCount(evictions)} during the run.`,
     ...target.notes,
   ].filter((sentence) => typeof sentence === 'string');
+}
+
+/** The options that raise a trace's hit ratio. */
+export function inflationsOf({ isTrace, keys, workload }: Job, { keep, fill }: Options): string[] {
+  if (!isTrace) return [];
+  return [
+    (keep || !fill) && 'Keys that an earlier --keep left count as hits of the first pass.',
+    keys < workload.keys && "--keys folded the trace's keys into fewer, which raises the hit ratio.",
+  ].filter((sentence) => sentence !== false);
 }
 
 function failuresOf(when: string, { failed, calls, failures }: LoadResult): string | false {
@@ -90,7 +94,7 @@ function replayOf(side: Side): string | undefined {
     firstPass.requests < requests
       ? `Only ${count(firstPass.requests)} of the trace's ${count(requests)} requests were replayed ` +
         `(${percent(firstPass.requests, requests)}); raise --duration for the hit ratio of all.`
-      : `All ${count(requests)} requests of the trace were replayed.`;
+      : `The first pass made all its ${count(requests)} requests.`;
   if (repeats <= 0) return first;
   const { hits, misses } = side.result;
   return (

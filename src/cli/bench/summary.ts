@@ -3,6 +3,7 @@ import { styleText } from 'node:util';
 import type { LatencySummary } from '../../bench/load/index.js';
 import { formatNumber, printable, type Report, verdictOf } from '../../bench/report/index.js';
 import { count, duration, numbers, table } from '../terminal.js';
+import { caveatsOf } from './caveats.js';
 import { findingsOf, hitRatioOf, hitRatioText, interruptionOf, isGeneratorLimit, latencyText } from './findings.js';
 import { type Job, keyCount, type Options } from './job.js';
 import type { Measured, Side } from './measure.js';
@@ -12,7 +13,8 @@ import { thresholdsOf } from './thresholds.js';
 export function summaryOf(measured: Measured, job: Job, options: Options) {
   const other = measured.sides.find(({ target }) => !target.contender.isHenge);
   const of = (side: Side) => ({ ...figuresOf(side, job, options), thresholds: thresholdsOf(measured, side, options) });
-  return { ...of(measured.sides[0]), isInterrupted: measured.isInterrupted, ...(other && { against: of(other) }) };
+  const [{ isInterrupted }, caveats] = [measured, caveatsOf(measured, job, options)];
+  return { ...of(measured.sides[0]), isInterrupted, caveats, ...(other && { against: of(other) }) };
 }
 
 function figuresOf(side: Side, job: Job, options: Options) {

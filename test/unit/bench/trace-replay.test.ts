@@ -167,6 +167,52 @@ describe('columns of operations', () => {
   });
 });
 
+describe('the sizes of reads', () => {
+  const TWITTER = '0,a,1,9,7,gets,0\n0,a,1,9,7,cas,60\n0,b,1,0,7,get,0\n0,b,1,0,7,get,0';
+  const META = 'key,op,size\na,GET,9\na,SET,9\nb,GET,0\nb,GET,0';
+
+  test.each([
+    ['columns: { op: 6 }', TWITTER],
+    ['columns: { op: 6 }', TWITTER.split('\n', 2).join('\n')],
+    ['columns: { op: 6 }\nvalues: { size: 9 }', TWITTER],
+    ['columns: { op: op }', META],
+    ['columns: { op: op }\nvalues: { size: 9 }', META],
+  ])('tell hits from misses with %j', async (settings, trace) => {
+    const workload = await loadWith(settings, trace);
+    expect(brief(planOf(workload, RUN).fill())).toBe('set 0 9B');
+    expect(workload.description).not.toContain('does not tell');
+  });
+
+  test('tell nothing in a log that has a size in every row', async () => {
+    const workload = await loadWith('columns: { op: op }', 'key,op,size\na,GET,9\na,SET,9');
+    expect(brief(planOf(workload, RUN).fill())).toBe('');
+  });
+});
+
+describe('the caveats of a replay', () => {
+  const caveatsOf = async (workload: Promise<Workload>) => (await workload).traceCaveats?.join('\n');
+
+  test('are none if it assumes nothing', async () => {
+    expect(await caveatsOf(load(capture('SET a x, GET a')))).toBe('');
+  });
+
+  test('give the share that was left out, in which a command counts once', async () => {
+    const text = `${capture('MSET a x b x c x, HGET h f, HGET h f')}1700000000.000100 [0 [::1]:5000] "GE`;
+    expect(await caveatsOf(load(text))).toMatch(/3 of the trace's 4 requests \(75.0 %\).*HGET 2/s);
+    const counted = loadWith('columns: { op: op, count: n }', 'key,op,n\na,set,1\na,scan,9');
+    expect(await caveatsOf(counted)).toContain("9 of the trace's 10 requests (90.0 %)");
+  });
+
+  test('say that only the start of the file was read', async () => {
+    expect(await caveatsOf(loadWith('requests: 1', capture('SET a x, GET a')))).toContain('Only the first 1 ');
+  });
+
+  test('bound the error of the hit ratio in both directions', async () => {
+    const workload = load(capture('GET cart, SET cart x, GET cart, GET old, GET old, SET old x, GET old'));
+    expect(await caveatsOf(workload)).toMatch(/1 of 5 .* misses.* 20.0 points higher.*2 of 5 .* 40.0 points lower/s);
+  });
+});
+
 describe('a plan', () => {
   test('in shards sends each request of a trace once, in the order of its key', async () => {
     const command = fc

@@ -1,0 +1,15 @@
+/** The limits of what a replay proves. Every output has them beside its result or its verdict. */
+import { count, percent } from '../terminal.js';
+import { about, inflationsOf } from './findings.js';
+import type { Job, Options } from './job.js';
+import type { Measured } from './measure.js';
+
+export function caveatsOf(measured: Measured, job: Job, options: Options): string[] {
+  if (!job.isTrace) return [];
+  const parts = measured.sides.flatMap((side) => {
+    const [sent, all] = [side.trace?.firstPass.requests ?? 0, side.trace?.requests ?? 0];
+    const part = `The run ended after ${percent(sent, all)} of the replay's ${count(all)} requests.`;
+    return sent < all ? about(measured, side, part) : [];
+  });
+  return [...(job.workload.traceCaveats ?? []).map((caveat) => `${caveat}.`), ...parts, ...inflationsOf(job, options)];
+}
