@@ -22,6 +22,13 @@ const [redis, valkey] = [sourceProgram('redis'), sourceProgram('valkey')];
 const LONG = { timeout: 40_000 };
 const MIXED = 'keys: 50\nmix: { get: 50%, getMany: 10%, set: 10%, delete: 10%, touch: 10%, increment: 10% }';
 
+const capture = (commands: readonly string[]): string =>
+  `OK\n${commands.map((one) => `1700000000.000001 [0 127.0.0.1:5000] ${one.replace(/\w+/g, '"$&"')}\n`).join('')}`;
+
+/** The words of the manual's ACL SETUSER. */
+const manualUser = (): string[] =>
+  /setuser [^`]+/.exec(readFileSync(`${ROOT}/docs/reference/benchmarks.md`, 'utf8'))?.[0].match(/[^\s'\\]+/g) ?? [];
+
 async function counted(servers: readonly Redis[], field: string): Promise<number> {
   const infos = await Promise.all(servers.map((server) => server.info('all')));
   return infos.reduce(
@@ -78,6 +85,25 @@ describe.skipIf(redis === undefined)('henge bench --against', { timeout: 90_000 
     return { client, pid, isLoaded, address: `127.0.0.1:${port}` };
   }
 
+  async function masters(program: typeof redis, settings: Record<string, string | number> = {}) {
+    const programs = { server: program?.server ?? '', cli: program?.cli ?? '' };
+    const { seeds } = await RedisCluster.start(stage.ofTest, 3, { ...programs, settings });
+    const clients = seeds.map((address) => connectTo(stage.ofTest, address));
+    const keyspaces = async () => (await Promise.all(clients.map((one) => one.info('keyspace')))).join('');
+    return { address: seeds[0], clients, keyspaces };
+  }
+
+  test('behind the same delay, a call waits for one round trip on both sides', async () => {
+    const roundTripMs = 300;
+    const node = stage.cluster.node('a').address;
+    const [ours, theirs] = [await stage.proxy(Number(node.split(':')[1])), await stage.proxy(stage.port)];
+    for (const { delayMs } of [ours, theirs]) delayMs.response = roundTripMs;
+    const sides = `--seeds ${ours.address} --address-map ${node}=${ours.address} --against ${theirs.url}`;
+    const run = await summary(`${sides} -k 9 --no-fill --keep --rate 200 -d 1s`);
+    const roundTrips = [run, run.against].map(({ latencyMs }) => Math.round(latencyMs.all.p90 / roundTripMs));
+    expect(roundTrips).toEqual([1, 1]);
+  });
+
   test.for([
     ['Redis', redis, 1],
     ['Valkey', valkey, 2],
@@ -130,17 +156,79 @@ describe.skipIf(redis === undefined)('henge bench --against', { timeout: 90_000 
 
   test("a capture of MONITOR is replayed as the manual's user, on a server with more keys than the trace", async () => {
     const { address, client } = await server();
-    const manual = readFileSync(`${ROOT}/docs/reference/benchmarks.md`, 'utf8');
-    await client.call('acl', ...(/setuser [^`]+/.exec(manual)?.[0].match(/[^\s'\\]+/g) ?? []));
+    await client.call('acl', ...manualUser());
     await client.mset({ a: 1, b: 2, c: 3, n: 4 });
     const commands = ['set a x', 'get a', 'incr n', 'get n', 'del a', 'get a', 'set b y', 'get b'];
-    const lines = commands.map((one, at) => `1700000000.00000${at} [0 127.0.0.1:5000] ${one.replace(/\w+/g, '"$&"')}`);
-    const trace = file('monitor.log', `OK\n${lines.join('\n')}\n`);
+    const trace = file('monitor.log', capture(commands));
     const run = await summary(`--against bench:PASSWORD@${address} -w ${trace} --warmup 50ms`);
     const side = { trace: { firstPass: { requests: 8, hits: 3, misses: 1 } } };
     expect(run).toMatchObject({ ...side, against: side });
     expect([await client.dbsize(), await client.mget('a', 'n')]).toEqual([4, ['1', '4']]);
     expect(await client.call('acl', 'log')).toEqual([]);
+  });
+
+  test('the verdict of a replay says how much of the trace was left out, in every output', async () => {
+    const trace = file('monitor.log', capture([...Array(98).fill('HGETALL cart'), 'SET a x', 'GET a']));
+    const words = `-w ${trace} --rate 200`;
+    const { verdict, caveats, notes } = await summary(`--against ${stage.url} ${words} ${reports()}`);
+    const top = readFileSync(stage.path('run.html'), 'utf8').split('<nav>')[0];
+    const outputs = [verdict.join(), caveats?.join(), top, (await bench(words)).stdout];
+    for (const output of outputs) expect(output).toMatch(/98\.0 %.*HGETALL 98/s);
+    expect(notes.join()).not.toContain('requests of the trace were replayed');
+  });
+
+  test('a value that Henge refuses is stored by neither side, and the run is judged', async () => {
+    const large = 'x'.repeat(2 ** 20 + 1);
+    const commands = ['GET old', 'GET old', `SET old ${large}`, `SET fits ${large.slice(1)}`, 'GET fits', 'GET old'];
+    const trace = file('monitor.log', capture(commands));
+    const run = await summary(`--against ${stage.url} -w ${trace} --rate 20 --warmup 200ms ${reports()}`);
+    const side = { failures: {}, hitRatio: 0.25, unstored: { VALUE_TOO_LARGE: 2 } };
+    expect(run).toMatchObject({ ...side, against: side });
+    expect(run.verdict.join()).toContain('neither side stored');
+    expect((await caseOf('hitRatio'))?.better).toBe('neither');
+  });
+
+  test('a run stays in its database on a Valkey cluster', async ({ skip }) => {
+    if (valkey === undefined) return skip('Valkey is not installed');
+    const { address, keyspaces } = await masters(valkey, { 'cluster-databases': 4 });
+    const words = `--against redis://${address}/2 --no-henge -k 90 --rate 200`;
+    await summary(`${words} --keep`);
+    expect((await keyspaces()).match(/db\d/g)).toEqual(['db2', 'db2', 'db2']);
+    await summary(`${words} --no-fill`);
+    expect(await keyspaces()).not.toContain('keys=');
+  });
+
+  test("the manual's user follows moving slots in a cluster that announces no address", async () => {
+    const { address, clients, keyspaces } = await masters(redis);
+    const [source, target] = clients as [Redis, Redis];
+    const [sourceId, targetId] = [await source.cluster('MYID'), await target.cluster('MYID')];
+    const slots = [...Array(500).keys()];
+    await Promise.all(slots.map((slot) => target.call('cluster', 'setslot', slot, 'importing', sourceId)));
+    await Promise.all(slots.map((slot) => source.call('cluster', 'setslot', slot, 'migrating', targetId)));
+    const onAll = (name: string, ...words: string[]) => Promise.all(clients.map((one) => one.call(name, ...words)));
+    await onAll('acl', ...manualUser());
+    await onAll('config', 'set', 'cluster-preferred-endpoint-type', 'unknown-endpoint');
+    const words = `--against bench:PASSWORD@${address} --no-henge -k 900 --rate 200`;
+    expect((await summary(words)).misses).toBe(0);
+    expect(await counted(clients, 'cmdstat_asking')).toBeGreaterThan(0);
+    expect(await keyspaces()).not.toContain('keys=');
+
+    for (const right of ['asking', 'cluster|slots']) {
+      await onAll('acl', 'setuser', 'bench', `-${right}`);
+      const { status, stderr } = await bench(words);
+      expect([status, stderr]).toEqual([1, expect.stringContaining(`no permissions to run the '${right}'`)]);
+      expect(await keyspaces()).not.toContain('keys=');
+    }
+  });
+
+  test.for([1, 2])('the clean-up deletes only the keys that %i processes wrote', async (processes) => {
+    const { address, client } = await server('--maxmemory', '3mb');
+    await client.call('acl', ...manualUser());
+    const { stderr } = await bench(`--against bench:PASSWORD@${address} --no-henge -k 100000 --processes ${processes}`);
+    expect([stderr, await client.dbsize()]).toEqual([expect.stringContaining('OOM'), 0]);
+    const writes = (await counted([client], 'cmdstat_set')) + (await counted([client], 'total_error_replies'));
+    // One DEL checks the user's rights.
+    expect(await counted([client], 'cmdstat_del')).toBeLessThanOrEqual(writes + 1);
   });
 
   test('processes and turns add no calls to a low rate', async () => {
@@ -173,11 +261,11 @@ describe.skipIf(redis === undefined)('henge bench --against', { timeout: 90_000 
     const words = `--against ${address} --no-fill -k 9 --read-ratio 0 --rate 200`;
     expect(await bench(`${words} ${reports()}`)).toMatchObject({
       status: 1,
-      stdout: expect.stringContaining('failures 60 NOPERM'),
+      stdout: expect.stringMatching(/failures 60 NOPERM.*no permissions to run the 'set'/s),
       stderr: expect.stringContaining('Redis: 60 of 60 operations failed'),
     });
     expect((await caseOf('rate'))?.failures).toEqual({ henge: 0, against: 60 });
-    expect(page()).toContain('60 NOPERM');
+    expect(page()).toMatch(/60 NOPERM.*no permissions/s);
     expect((await summary(`${words} --max-failures 60 --max-p99 20s`)).against.failures).toEqual({ NOPERM: 60 });
     expect((await bench(`${words} --max-failures 99%`)).status).toBe(1);
     expect((await bench(`${words} --no-henge --max-failures 100% --max-p99 20s`)).stderr).toContain('fewer than 99 %');
@@ -248,7 +336,7 @@ describe.skipIf(redis === undefined)('henge bench --against', { timeout: 90_000 
     expect([status, stdout, stderr]).toEqual([
       1,
       expect.stringContaining(code),
-      expect.stringContaining('not be deleted'),
+      expect.stringMatching(/not be deleted.* cannot be read: /),
     ]);
   });
 

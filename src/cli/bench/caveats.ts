@@ -1,5 +1,5 @@
 /** The limits of what a replay proves. Every output has them beside its result or its verdict. */
-import { count, percent } from '../terminal.js';
+import { bytes, count, percent } from '../terminal.js';
 import { about, inflationsOf } from './findings.js';
 import type { Job, Options } from './job.js';
 import type { Measured } from './measure.js';
@@ -11,5 +11,18 @@ export function caveatsOf(measured: Measured, job: Job, options: Options): strin
     const part = `The run ended after ${percent(sent, all)} of the replay's ${count(all)} requests.`;
     return sent < all ? about(measured, side, part) : [];
   });
-  return [...(job.workload.traceCaveats ?? []).map((caveat) => `${caveat}.`), ...parts, ...inflationsOf(job, options)];
+  return [
+    ...(job.workload.traceCaveats ?? []).map((caveat) => `${caveat}.`),
+    ...parts,
+    ...inflationsOf(job, options),
+    ...largeValuesOf(measured),
+  ];
+}
+
+function largeValuesOf({ sides: [{ target, unstored }, other] }: Measured): string[] {
+  if (target.valueBytesMax === undefined || !unstored.has('VALUE_TOO_LARGE')) return [];
+  const refusal = `Henge refuses the trace's values above ${bytes(target.valueBytesMax)} (--max-value)`;
+  if (other === undefined) return [`${refusal}, so their reads missed.`];
+  const { name } = other.target.contender;
+  return [`${refusal}. For equal work neither side stored them, so the hit ratio of ${name} would be higher.`];
 }

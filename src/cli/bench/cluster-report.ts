@@ -123,6 +123,8 @@ function exactCasesOf(
   const isSteady = !job.isTrace && options.fill && !job.workload.mix.delete;
   const reachOf = ({ trace, result }: Side) => trace?.firstPass.requests ?? result.calls;
   const isEven = isSteady || sides.every((side) => reachOf(side) === reachOf(sides[0]));
+  // The other side was held to Henge's limit, so a tie would hide a loss.
+  const isLimited = sides[1]?.unstored.has('VALUE_TOO_LARGE');
   const hasRatios = sides.every((side) => hitRatioOf(side) !== null);
   const ratios = Object.fromEntries(sides.map((side) => [side.target.contender.id, [100 * (hitRatioOf(side) ?? 0)]]));
   // The memory that a Redis reports includes its index and buffers, so it is no rival for Henge's figure.
@@ -132,7 +134,7 @@ function exactCasesOf(
       metric: 'hitRatio',
       title: `hit ratio${job.isTrace ? ' of the first pass' : ''}${isEven ? '' : ', over unequal numbers of calls'}`,
       unit: '%',
-      better: isEven ? ('higher' as const) : ('neither' as const),
+      better: isEven && !isLimited ? ('higher' as const) : ('neither' as const),
       rounds: ratios,
     },
     memory !== undefined && {

@@ -18,7 +18,7 @@ import { type Job, type Options, TAGGED, WARM_UP, WARM_UP_KEYS } from './job.js'
 import { redisAccessOf } from './redis/access.js';
 import type { RedisRoute } from './redis/client.js';
 import { Schedule } from './schedule.js';
-import { countUnstored, type Unstored } from './unstored.js';
+import { type Unstored, UnstoredCount } from './unstored.js';
 import { recording, type Written } from './written.js';
 
 export interface Setup {
@@ -26,6 +26,8 @@ export interface Setup {
   readonly options: Options;
   /** Undefined for Henge. */
   readonly route: RedisRoute | undefined;
+  /** A larger value is not written. Undefined if no value is too large. */
+  readonly valueBytesMax: number | undefined;
   /** The generator's index, from 0. */
   readonly index: number;
 }
@@ -52,7 +54,7 @@ export interface Round {
 export interface Generator {
   /** Calls in its share of a trace; 0 for other workloads. */
   readonly requests: number;
-  fill(onProgress?: (written: number) => void): Promise<unknown>;
+  fill(onProgress?: (written: number) => void): Promise<Unstored>;
   run(loop: Loop, onProgress?: (progress: LoadProgress) => void): Promise<Round>;
   /** Undefined unless it keeps a record. */
   written(): Promise<Written | undefined>;
@@ -106,11 +108,10 @@ function hengeClient(cluster: Henge, { job, options }: Setup): Client {
   };
 }
 
-function generatorOf(
-  { job, index, options }: Setup,
-  { driver, prefix, cluster, written }: Client,
-  signal: AbortSignal,
-): Generator {
+function generatorOf({ job, index, options, valueBytesMax }: Setup, client: Client, signal: AbortSignal): Generator {
+  const { prefix, cluster, written } = client;
+  const unstored = new UnstoredCount(cluster);
+  const driver = valueBytesMax === undefined ? client.driver : unstored.limiting(client.driver, valueBytesMax);
   const { workload, isTrace, seed, keys, ttlMsMax } = job;
   const plan = planOf(workload, { seed, prefix, keys, ttlMsMax, shard: { index, count: job.processes } });
   const warmUp = isTrace ? planOf(workload, { seed, prefix: prefix + WARM_UP, keys: WARM_UP_KEYS, ttlMsMax }) : plan;
@@ -123,16 +124,16 @@ function generatorOf(
   let schedule: Schedule | undefined;
   return {
     requests: plan.pass?.requests ?? 0,
-    fill: (onProgress) => fill(driver, plan, { signal, ...(onProgress && { onProgress }) }),
+    fill: (onProgress) => fill(driver, plan, { signal, ...(onProgress && { onProgress }) }).then(() => unstored.take()),
     written: async () => written,
     async run({ isWarmUp, turnsLeft, ...loop }, onProgress) {
       if (turnsLeft && loop.rate) schedule ??= new Schedule(loop.rate, phase, options);
       const turn = turnsLeft ? schedule?.next(turnsLeft) : undefined;
       const load = { ...loop, firstDueMs: loop.rate && (phase * 1000) / loop.rate, ...turn, signal, onProgress };
-      const run = () => (isWarmUp ? runLoad(driver, warmUp, load) : runOperation(next, load));
-      const [result, unstored] = cluster ? await countUnstored(cluster, run) : [await run(), new Map()];
+      const result = await (isWarmUp ? runLoad(driver, warmUp, load) : runOperation(next, load));
       if (turn) schedule?.advance(turn.durationMs, result.calls);
-      return { result, unstored, firstPass: { ...firstPass.counts }, isLast: schedule?.isOver === true };
+      const isLast = schedule?.isOver === true;
+      return { result, unstored: await unstored.take(), firstPass: { ...firstPass.counts }, isLast };
     },
   };
 }

@@ -1,6 +1,7 @@
 /** A Henge cluster as a side of the run. */
-import type { Henge } from '../../client/index.js';
+import { Henge } from '../../client/index.js';
 import { versionText } from '../../formats/wording.js';
+import { Limit } from '../../protocol/index.js';
 import { COMMIT, VERSION } from '../../system/version.js';
 import { type ClusterReport, type NodeReport, readCluster } from '../report.js';
 import { bytes, count } from '../terminal.js';
@@ -35,6 +36,7 @@ export async function hengeTarget(cluster: Henge, job: Job, options: Options): P
       },
     },
     route: undefined,
+    valueBytesMax: exceededLimitOf(cluster, job),
     before,
     warning: evictionWarning(job, report),
     notes: silent.length > 0 ? [`These nodes gave no statistics: ${silent.join(', ')}.`] : [],
@@ -49,6 +51,12 @@ export async function hengeTarget(cluster: Henge, job: Job, options: Options): P
       if (errors.length > 0) throw errors[0];
     },
   };
+}
+
+/** Other sizes are the user's choice, so a write that is too large fails. */
+function exceededLimitOf(cluster: Henge, { workload: { values } }: Job): number | undefined {
+  const limit = Henge.routerOf(cluster).valueBytesMax ?? Limit.VALUE_BYTES_DEFAULT;
+  return values.kind === 'traced' && values.bytes.some((size) => size > limit) ? limit : undefined;
 }
 
 function usageOf({ nodes }: ClusterReport): Usage {

@@ -49,6 +49,7 @@ interface Running {
   readonly target: Target;
   readonly generator: Generator;
   readonly turns: Round[];
+  unfilled?: Unstored;
   warmUp?: Round;
   filled?: Usage | undefined;
 }
@@ -112,7 +113,8 @@ export class Measurement {
     const { job, options, signal } = this;
     const target = this.targets[sides.length];
     if (target === undefined) return this.#measure(sides);
-    return withGenerators({ job, options, route: target.route }, signal, (generator) =>
+    const valueBytesMax = this.targets[0]?.valueBytesMax;
+    return withGenerators({ job, options, route: target.route, valueBytesMax }, signal, (generator) =>
       this.#connect([...sides, { target, generator, turns: [] }]).finally(async () =>
         this.#written.set(target, await generator.written()),
       ),
@@ -125,7 +127,7 @@ export class Measurement {
       options,
     } = this;
     for (const side of running) {
-      if (options.fill) await this.#fill(side);
+      if (options.fill) side.unfilled = await this.#fill(side);
       side.filled = await side.target.usage();
     }
     this.#progress.show('warming up');
@@ -138,10 +140,10 @@ export class Measurement {
     return { sides: sides as [Side, ...Side[]], rounds, isInterrupted };
   }
 
-  async #fill({ generator, target: { contender } }: Running): Promise<void> {
+  async #fill({ generator, target: { contender } }: Running): Promise<Unstored> {
     this.#progress.show(`writing keys to ${contender.name}`);
     try {
-      await generator.fill((written) => this.#progress.fill(written, this.job.keys));
+      return await generator.fill((written) => this.#progress.fill(written, this.job.keys));
     } catch (error) {
       const { code, message } = error as HengeError;
       // As a Failure, a refusal keeps its code on the way out of the connection.
@@ -180,7 +182,7 @@ export class Measurement {
     return rounds;
   }
 
-  async #finish({ target, generator, turns, filled, warmUp }: Running): Promise<Side> {
+  async #finish({ target, generator, turns, filled, unfilled = new Map(), warmUp }: Running): Promise<Side> {
     const results = turns.map((turn) => turn.result);
     const result = mergeResults(results, 'sequential');
     const firstPass = turns.at(-1)?.firstPass ?? { requests: 0, hits: 0, misses: 0 };
@@ -189,7 +191,7 @@ export class Measurement {
       result,
       turns: results,
       warmUp: warmUp?.result,
-      unstored: mergeUnstored(turns.map(({ unstored }) => unstored)),
+      unstored: mergeUnstored([unfilled, ...turns.map(({ unstored }) => unstored)]),
       trace: this.job.isTrace ? { requests: generator.requests, firstPass } : undefined,
       filled,
       after: await target.usage(),

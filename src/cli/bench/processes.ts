@@ -5,7 +5,7 @@ import { Failure } from '../command.js';
 import type { PassCounts } from './first-pass.js';
 import { type Generator, type Round, type Setup, withGenerator } from './generator.js';
 import type { Order, Reply } from './generator-process.js';
-import { mergeUnstored } from './unstored.js';
+import { mergeUnstored, type Unstored } from './unstored.js';
 import { mergeWritten, type Written } from './written.js';
 
 /** No generator sends anything after this has settled. */
@@ -40,7 +40,7 @@ export async function withGenerators<T>(
     const shareOf = (index: number) => (requests > 0 ? (lengths[index] ?? 0) / requests : 1 / processes);
     return await work({
       requests,
-      fill: () => askAll(() => 'fill'),
+      fill: () => askAll<Unstored>(() => 'fill').then(mergeUnstored),
       run: (loop) =>
         askAll<Round>((index) => ({ ...loop, rate: loop.rate && loop.rate * shareOf(index) })).then(merged),
       async written() {

@@ -7,6 +7,8 @@ export interface Target {
   readonly contender: Contender;
   /** Undefined for Henge. */
   readonly route: RedisRoute | undefined;
+  /** Henge's limit, if the trace has a larger value. */
+  readonly valueBytesMax?: number | undefined;
   readonly before: Usage | undefined;
   /** A sentence for the user if the run's keys may not fit. */
   readonly warning: string | undefined;
