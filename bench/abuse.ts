@@ -12,14 +12,15 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { BenchCluster } from '../rig/bench-cluster.js';
 import { type Files, TestAuthority } from '../rig/certificates.js';
 import { type User, userWith, writeUsers } from '../src/daemon/index.js';
+import { onServerCores } from './compare/contenders/index.js';
 import { Abuser, type Aim, KIND_NAMES, type Kind } from './load/abuser.js';
 import type { Phase } from './load/paced.js';
 import { PacedProcess } from './load/paced-process.js';
 import { CALL_P99 } from './percentiles.js';
 import { type Context, type Measurement, type Suite, versus } from './suite.js';
-import { CORES, installed, startHenge } from './targets/targets.js';
 
 const LOAD = { ratePerSecond: 2_000, writeShare: 0.2, ack: 'one', keys: 10_000, writeDeadlineMs: 5_000 } as const;
 const HOUR_MS = 3_600_000;
@@ -28,7 +29,6 @@ export const abuseSuite: Suite = {
   name: 'abuse',
   summary: 'attempts to get in without the right, and the latency of an honest client meanwhile',
   async run(context) {
-    if ((await installed(context, ['henge'])).length === 0) return [];
     const { aim, honest } = await openNode(context);
     const measurements: Measurement[] = [];
     for (const kind of KIND_NAMES) measurements.push(...(await measure(context, kind, aim, honest)));
@@ -83,11 +83,15 @@ async function openNode(context: Context): Promise<{ readonly aim: Aim; readonly
   });
 
   const tls = { ca: authority.file, ...authority.issue('node') };
-  const more = ['--tls-client-auth', '--users', users];
-  const { host, port, httpPort } = await startHenge(context, { core: CORES.server, tls, more });
+  const words = ['--tls-client-auth', '--users', users];
+  // startServers() would take away the right to real-time threads, and could not sign in.
+  const cluster = await BenchCluster.start(context, { nodes: 1, rf: 1, command: onServerCores(1), tls, words });
+  const { address, http } = cluster.node('a');
+  const { hostname: host, port } = new URL(`henge://${address}`);
+  const ports = { port: Number(port), httpPort: Number(new URL(http).port) };
   const options = { user: 'honest', password, tls: papers };
   return {
-    aim: { host, port, httpPort, papers, badPapers: [{ ca }, expired, foreign], password },
-    honest: await PacedProcess.start(context, [`${host}:${port}`], LOAD, 'henge', options, CORES.load),
+    aim: { host, ...ports, papers, badPapers: [{ ca }, expired, foreign], password },
+    honest: await PacedProcess.start(context, [address], LOAD, 'henge', options, 'load'),
   };
 }

@@ -6,9 +6,10 @@
  * time compares the servers.
  */
 import { formatNumber } from '../src/bench/report/index.js';
-import { findProgram, HENGE, INSTALL, type Servers, startServers } from './compare/contenders/index.js';
+import { HENGE, type Servers, startServers } from './compare/contenders/index.js';
 import { runScript } from './load/child.js';
 import type { FanOut, FanOutResult } from './load/fan-out.js';
+import { installedRedis } from './measure/programs.js';
 import { type Context, type Measurement, measureCases, roundsOf, type Suite, versus } from './suite.js';
 
 const LOAD = { subscribers: 100, publishers: 4, payloadBytes: 100 };
@@ -25,12 +26,8 @@ export const channelsSuite: Suite = {
 };
 
 async function measure(context: Context, id: string, nodes: number): Promise<Measurement[]> {
-  const program = findProgram('redis');
-  if (program === undefined) {
-    context.note(`Redis is not installed: skipped; ${INSTALL.redis}`);
-    return [];
-  }
-  context.version('redis-server', program.version);
+  const program = installedRedis(context);
+  if (program === undefined) return [];
   const shape = { nodes, copies: 1, memoryBytes: 256 * 2 ** 20 };
   const henge = await startServers(context, HENGE, shape, { henge: ['--redis=127.0.0.1:0'] });
   const redis = await startServers(context, program, shape);

@@ -22,12 +22,12 @@ import { inLanes } from '../src/bench/load/index.js';
 import { formatNumber } from '../src/bench/report/index.js';
 import { whereIs } from '../src/cli/report.js';
 import { Henge } from '../src/index.js';
+import { HENGE, placeOf, type Servers, startServers, type Tuning } from './compare/contenders/index.js';
 import { keyOf } from './load/items.js';
 import { fill } from './load/native.js';
 import { type NativeSide, nativeRounds } from './load/native-rounds.js';
 import { CALL_P99 } from './percentiles.js';
 import { type Context, type Measurement, measureCases, type Suite, versus } from './suite.js';
-import { CORES, start } from './targets/targets.js';
 import { syntheticTraces } from './traces/trace.js';
 
 const MIB = 1024 * 1024;
@@ -50,16 +50,24 @@ const LOADS = [
   { valueBytes: 4_000, keys: 64_000 },
 ] as const;
 
+type Fill = Readonly<Record<'memoryBytes' | 'keys' | 'valueBytes', number>>;
+
+async function filledNode(context: Context, order: Fill, tuning?: Tuning): Promise<Servers> {
+  const { memoryBytes, keys, valueBytes } = order;
+  const servers = await startServers(context, HENGE, { nodes: 1, copies: 1, memoryBytes }, tuning);
+  await fill(placeOf(servers), keys, { 'value-bytes': valueBytes });
+  return servers;
+}
+
 async function speedFigures(context: Context): Promise<Measurement[]> {
   const measurements: Measurement[] = [];
   for (const { valueBytes, keys } of LOADS) {
-    const ample = await start(context, 'henge', { core: CORES.server });
-    const full = await start(context, 'henge', { core: CORES.server, memoryBytes: 64 * MIB });
-    for (const target of [ample, full]) await fill(target, keys, { 'value-bytes': valueBytes });
+    const ample = await filledNode(context, { memoryBytes: 1_024 * MIB, keys, valueBytes });
+    const full = await filledNode(context, { memoryBytes: 64 * MIB, keys, valueBytes });
     for (const depth of [1, 32]) {
       const id = `eviction.${valueBytes}.depth${depth}`;
       const options = { keys, depth, 'value-bytes': valueBytes, 'set-share': 0.5 };
-      const sides = Object.entries({ full, ample }).map(([name, target]) => ({ name, target, options }));
+      const sides = Object.entries({ full, ample }).map(([name, servers]) => ({ name, servers, options }));
       const figure = versus(await nativeRounds(context, id, sides), 'with room');
       measurements.push(figure(id, 'ops/s', ({ perSecond }) => perSecond));
       measurements.push(figure(`${id}.p99`, 'ms', CALL_P99));
@@ -78,14 +86,13 @@ async function quotaFigures(context: Context): Promise<Measurement[]> {
     const id = `eviction.quotas.${valueBytes}`;
     const options = { keys, depth: 32, 'value-bytes': valueBytes, 'set-share': 0.5 };
     const sides: NativeSide[] = [];
-    for (const [name, more] of Object.entries({ quotas: ['--quota-file', file], none: [] })) {
-      const target = await start(context, 'henge', { core: CORES.server, memoryBytes: 64 * MIB, more });
-      await fill(target, keys, { 'value-bytes': valueBytes });
-      sides.push({ name, target, options });
+    for (const [name, henge] of Object.entries({ quotas: ['--quota-file', file], none: [] })) {
+      const servers = await filledNode(context, { memoryBytes: 64 * MIB, keys, valueBytes }, { henge });
+      sides.push({ name, servers, options });
     }
     const figure = versus(await nativeRounds(context, id, sides), 'no quotas');
     measurements.push(figure(id, 'ops/s', ({ perSecond }) => perSecond));
-    await Promise.all(sides.map(({ target }) => target.stop()));
+    await Promise.all(sides.map(({ servers }) => servers.stop()));
   }
   return measurements;
 }
@@ -94,17 +101,17 @@ async function quotaFigures(context: Context): Promise<Measurement[]> {
 const INSERTS = { memoryBytes: 2_048 * MIB, valueBytes: 1_000, keys: 9_000_000 } as const;
 
 async function workerFigures(context: Context): Promise<Measurement[]> {
-  const { memoryBytes, valueBytes, keys } = INSERTS;
+  const { valueBytes, keys } = INSERTS;
   const id = 'eviction.workers';
   const options = { keys, depth: 32, 'value-bytes': valueBytes, 'set-share': 0.9 };
   const sides: NativeSide[] = [];
   for (const [name, workers] of Object.entries({ two: 2, one: 1 })) {
-    const target = await start(context, 'henge', { memoryBytes, workers });
-    await fill(target, keys / 4, { 'value-bytes': valueBytes });
-    sides.push({ name, target, options });
+    const tuning = { henge: [`--workers=${workers}`], isUnconfined: true };
+    const servers = await filledNode(context, { ...INSERTS, keys: keys / 4 }, tuning);
+    sides.push({ name, servers, options });
   }
   const figure = versus(await nativeRounds(context, id, sides), 'one worker');
-  await Promise.all(sides.map(({ target }) => target.stop()));
+  await Promise.all(sides.map(({ servers }) => servers.stop()));
   return [
     figure(id, 'ops/s', ({ perSecond }) => perSecond),
     { ...figure(`${id}.cpu`, 'us/op', ({ cpuMicroseconds }) => cpuMicroseconds), ratio: 'theirs/ours' },

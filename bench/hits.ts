@@ -14,9 +14,8 @@
 
 import { formatNumber } from '../src/bench/report/index.js';
 import { measureHits } from './measure/hits.js';
-import { installedPrograms, type Programs } from './measure/programs.js';
+import { installedPrograms, type Programs, type ServerName } from './measure/programs.js';
 import type { Context, Measurement, Suite } from './suite.js';
-import type { TargetName } from './targets/targets.js';
 import { lruMisses } from './traces/lru.js';
 import { readTraces, syntheticTraces, type Trace } from './traces/trace.js';
 
@@ -41,7 +40,7 @@ interface Cell {
 }
 
 /** Misses of one cell, by server. */
-type Misses = ReadonlyMap<TargetName | 'lru', number>;
+type Misses = ReadonlyMap<ServerName | 'lru', number>;
 
 export const hitsSuite: Suite = {
   name: 'hits',
@@ -78,7 +77,7 @@ function cellsOf(context: Context, trace: Trace): Cell[] {
 }
 
 async function measureCell(context: Context, programs: Programs, { trace, capacityBytes }: Cell): Promise<Misses> {
-  const misses = new Map<TargetName | 'lru', number>([['lru', lruMisses(trace, capacityBytes, OVERHEAD_BYTES)]]);
+  const misses = new Map<ServerName | 'lru', number>([['lru', lruMisses(trace, capacityBytes, OVERHEAD_BYTES)]]);
   for (const [name, program] of programs) {
     if (name !== 'henge' && capacityBytes < PEER_BYTES_MIN) continue;
     const result = await measureHits(context, program, { ...trace, memoryBytes: capacityBytes });
@@ -92,7 +91,7 @@ async function measureCell(context: Context, programs: Programs, { trace, capaci
 
 /** Geometric mean of the cells' miss ratios, with the misses of all cells together, and the worst cell against LRU. */
 function figures(id: string, cells: readonly Misses[]): Measurement[] {
-  const against = (peer: TargetName | 'lru') =>
+  const against = (peer: ServerName | 'lru') =>
     cells.flatMap((cell) => {
       const ours = cell.get('henge');
       const theirs = cell.get(peer);
@@ -100,7 +99,7 @@ function figures(id: string, cells: readonly Misses[]): Measurement[] {
     });
   const lru = against('lru');
   if (lru.length === 0) return [];
-  const peers: TargetName[] = ['redis-server', 'memcached'];
+  const peers: ServerName[] = ['redis-server', 'memcached'];
   const ratio = (name: string, value: number, peer: string): Measurement => ({
     id: name,
     unit: 'x misses',

@@ -7,49 +7,44 @@
  * other machines. With few requests in flight the kernel takes most of every server's time, so the ratios are near 1.
  */
 
-import type { Target } from '../rig/process.js';
+import { PEERS, placeOf, type Servers, startServers } from './compare/contenders/index.js';
 import { fill } from './load/native.js';
 import { type NativeRound, nativeRounds } from './load/native-rounds.js';
+import { installedPrograms } from './measure/programs.js';
 import { CALL_P99 } from './percentiles.js';
 import { type Measurement, type Suite, versus } from './suite.js';
-import { CORES, installed, start, type TargetName } from './targets/targets.js';
 
 const KEYS = 100_000;
 const DEPTHS = [1, 4, 32] as const;
-const PEERS: readonly TargetName[] = ['redis-server', 'valkey-server', 'memcached'];
+const SHAPE = { nodes: 1, copies: 1, memoryBytes: 2 ** 30 };
 
 export const nodeSuite: Suite = {
   name: 'node',
   summary: 'one node against redis-server, valkey-server and memcached, under a native load generator',
   async run(context) {
-    const targets: Target[] = [];
-    for (const name of await installed(context, ['henge', ...PEERS])) {
-      const target = await start(context, name, { core: CORES.server });
-      await fill(target, KEYS);
-      targets.push(target);
+    const started: { name: string; servers: Servers }[] = [];
+    for (const [name, program] of installedPrograms(context, PEERS)) {
+      const servers = await startServers(context, program, SHAPE);
+      await fill(placeOf(servers), KEYS);
+      started.push({ name, servers });
     }
     const measurements: Measurement[] = [];
     for (const depth of DEPTHS) {
-      const sides = targets.map((target) => ({ name: target.name, target, options: { keys: KEYS, depth } }));
-      const rounds = await nativeRounds(context, `depth ${depth}`, sides);
-      measurements.push(...figures(depth, new Map(targets.map(({ name }, at) => [name, rounds[at] ?? []]))));
+      const sides = started.map((side) => ({ ...side, options: { keys: KEYS, depth } }));
+      const [ours = [], ...theirs] = await nativeRounds(context, `depth ${depth}`, sides);
+      measurements.push(...sides.slice(1).flatMap(({ name }, at) => figures(depth, name, [ours, theirs[at] ?? []])));
     }
     return measurements;
   },
 };
 
 /** The goal compares Henge with redis-server. The other comparisons and the latencies only inform. */
-function figures(depth: number, results: ReadonlyMap<string, readonly NativeRound[]>): Measurement[] {
-  const ours = results.get('henge');
-  return PEERS.flatMap((peer): Measurement[] => {
-    const theirs = results.get(peer);
-    if (ours === undefined || theirs === undefined) return [];
-    const figure = versus([ours, theirs], peer);
-    const tail = peer === 'redis-server' ? '' : `.${peer}`;
-    return [
-      figure(`node.depth${depth}${tail}`, 'ops/s', ({ perSecond }) => perSecond),
-      figure(`node.p99.${depth}${tail}`, 'ms', CALL_P99),
-      { ...figure(`node.cpu${depth}${tail}`, 'us/op', ({ cpuMicroseconds }) => cpuMicroseconds), ratio: 'theirs/ours' },
-    ];
-  });
+function figures(depth: number, peer: string, rounds: readonly NativeRound[][]): Measurement[] {
+  const figure = versus(rounds, peer);
+  const tail = peer === 'redis-server' ? '' : `.${peer}`;
+  return [
+    figure(`node.depth${depth}${tail}`, 'ops/s', ({ perSecond }) => perSecond),
+    figure(`node.p99.${depth}${tail}`, 'ms', CALL_P99),
+    { ...figure(`node.cpu${depth}${tail}`, 'us/op', ({ cpuMicroseconds }) => cpuMicroseconds), ratio: 'theirs/ours' },
+  ];
 }

@@ -2,8 +2,8 @@
  * What copies cost: each case compares a load with the same load without copies, or with a weaker acknowledgement. Also
  * measures how soon a copy that was away is in sync again.
  *
- * Rounds of both sides alternate. The load is one Node client in a fresh process on its own core; the daemons share the
- * other core.
+ * Rounds of both sides alternate. The load is one Node client in a fresh process on its own core. The daemons have the
+ * cores of the servers in `compare`.
  */
 import { awayFigures } from './replication/away.js';
 import { clientCpuFigures, latencyFigures, primaryCpuFigures } from './replication/cost.js';

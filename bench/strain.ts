@@ -1,9 +1,9 @@
 /**
  * Loads that are hard for Henge, each against the best that its peers offer: reads of many keys, writes with a copy,
- * and very many connections. All servers of a side share one core, and the load has the other.
+ * and very many connections. The servers and the load have the cores that `compare` gives them.
  */
+import { connectionsFigures } from './aliases/connections.js';
 import { copiesFigures, manyFigures } from './strain/clusters.js';
-import { connectionsFigures } from './strain/connections.js';
 import { type Case, measureCases, type Suite } from './suite.js';
 
 const CASES: readonly Case[] = [

@@ -4,22 +4,23 @@
  * requests in flight on each, which also measures redis-server.
  */
 
-import type { Target } from '../rig/process.js';
 import { makeCertificate, type TlsFiles } from '../rig/tls-files.js';
 import { formatNumber } from '../src/bench/report/index.js';
+import { placeOf, type Servers, startServers } from './compare/contenders/index.js';
 import { fill } from './load/native.js';
 import { nativeRounds } from './load/native-rounds.js';
 import { runRound } from './measure/client.js';
+import { installedPrograms } from './measure/programs.js';
 import { type Context, type Measurement, roundsOf, type Suite, versus } from './suite.js';
-import { CORES, installed, start } from './targets/targets.js';
 
+const SHAPE = { nodes: 1, copies: 1, memoryBytes: 2 ** 30 };
 const KEYS = 100_000;
 const IN_FLIGHT = 64;
 const PLAIN = 'without TLS';
 
 interface Side {
   readonly name: string;
-  readonly target: Target;
+  readonly servers: Servers;
   /** Undefined for connections without TLS. */
   readonly tls: TlsFiles | undefined;
 }
@@ -30,12 +31,12 @@ export const tlsSuite: Suite = {
   async run(context) {
     const tls = await makeCertificate(context);
     const measurements: Measurement[] = [];
-    for (const name of await installed(context, ['henge', 'redis-server'])) {
+    for (const [name, program] of installedPrograms(context, ['redis'])) {
       const sides: Side[] = [];
       for (const files of [tls, undefined]) {
-        const target = await start(context, name, { core: CORES.server, ...(files && { tls: files }) });
-        await fill(target, KEYS, wordsFor(files));
-        sides.push({ name: files ? 'tls' : 'plain', target, tls: files });
+        const servers = await startServers(context, program, { ...SHAPE, ...(files && { tls: files }) });
+        await fill(placeOf(servers), KEYS, wordsFor(files));
+        sides.push({ name: files ? 'tls' : 'plain', servers, tls: files });
       }
       const tail = name === 'henge' ? '' : `.${name}`;
       for (const depth of [1, 32]) {
@@ -56,8 +57,7 @@ async function clientFigure(context: Context, sides: readonly Side[]): Promise<M
   const [rounds, durationMs] = context.isQuick ? [3, 1_500] : [9, 4_000];
   const traffic = { kind: 'strings', keys: KEYS } as const;
   const load = { traffic, inFlight: IN_FLIGHT, warmupMs: durationMs / 4, durationMs, isFilling: true };
-  const speeds = await roundsOf(sides, rounds, async ({ name, target, tls }, round) => {
-    const seeds = [`${target.host}:${target.port}`];
+  const speeds = await roundsOf(sides, rounds, async ({ name, servers: { seeds }, tls }, round) => {
     const { perSecond } = await runRound({ client: 'henge', seeds, ca: tls?.ca }, load);
     context.note(`${id} round ${round + 1} ${name}: ${formatNumber(Math.round(perSecond))} ops/s`);
     return perSecond;

@@ -3,13 +3,13 @@ import { rm } from 'node:fs/promises';
 import type { Scope } from './clean-ups.js';
 import { Cluster, type ClusterOptions as RigOptions } from './cluster.js';
 import type { Host } from './network/index.js';
-import { onCore } from './process.js';
+import type { TlsFiles } from './tls-files.js';
 
 export interface ClusterOptions extends RigOptions {
   readonly nodes: number;
   readonly rf: number;
-  /** The core to run on, unless there is a `command`; all cores by default. */
-  readonly core?: number | undefined;
+  /** For clients and replication. */
+  readonly tls?: TlsFiles | undefined;
   /** A host for each node, in place of `places`. */
   readonly hosts?: readonly Host[] | undefined;
   /** Each node's --memory; 256 MiB by default. */
@@ -21,14 +21,14 @@ const nameAt = (index: number): string => String.fromCharCode(97 + index);
 export class BenchCluster extends Cluster {
   /** Resolves when all nodes serve. */
   static start(scope: Scope, options: ClusterOptions): Promise<BenchCluster> {
-    const { nodes, rf, core, memory = '256mb', command = onCore(core), words = [] } = options;
+    const { nodes, rf, tls, memory = '256mb', words = [] } = options;
+    const secure = tls ? ['--tls-cert', tls.cert, '--tls-key', tls.key, '--tls-ca', tls.ca] : [];
     const hosted = options.hosts?.map((host, index) => [nameAt(index), { host, words: ['--insecure'] }] as const);
     const places = hosted ? Object.fromEntries(hosted) : options.places;
     const cluster = new BenchCluster({
       ...options,
       places,
-      command,
-      words: [`--rf=${rf}`, `--memory=${memory}`, ...words],
+      words: [`--rf=${rf}`, `--memory=${memory}`, ...secure, ...words],
     });
     scope.defer(() => cluster[Symbol.asyncDispose]());
     return cluster.bootstrap(Array.from({ length: nodes }, (_, index) => nameAt(index)));

@@ -6,7 +6,6 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { connect as openSocket } from 'node:net';
-import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { atExit } from './exit.js';
 import type { Host } from './network/host.js';
@@ -39,8 +38,6 @@ export interface Launch {
   readonly port: number;
   /** The host that runs the server. Its `words` must make it listen there. */
   readonly host?: Host | undefined;
-  /** The core to run on; all cores by default. */
-  readonly core?: number | undefined;
   /** Its working directory and all its environment variables; those of this process by default. */
   readonly folder?: string | undefined;
   readonly environment?: NodeJS.ProcessEnv | undefined;
@@ -53,9 +50,9 @@ export interface Launched extends Target {
 
 /** Starts a server and waits until it is ready. If it does not start, throws an error with the end of its output. */
 export async function launch(order: Launch): Promise<Launched> {
-  const { name, command, words, port, host, core, folder, environment } = order;
+  const { name, command, words, port, host, folder, environment } = order;
   const { ip, launcher } = host ?? { ip: LOOPBACK, launcher: [] };
-  const [program = command, ...programWords] = [...launcher, ...pinned(core, [command, ...words])];
+  const [program = command, ...programWords] = [...launcher, command, ...words];
   const child = spawn(program, programWords, { stdio: ['ignore', 'pipe', 'pipe'], cwd: folder, env: environment });
   let output = '';
   for (const stream of [child.stdout, child.stderr]) {
@@ -94,17 +91,6 @@ export async function launch(order: Launch): Promise<Launched> {
       clearTimeout(timer);
     },
   };
-}
-
-/** The prefix that pins a command and its children to one core, if `taskset` is installed. */
-export function onCore(core: number | undefined): readonly string[] {
-  return core === undefined || availableParallelism() < 2 || !isInstalled('taskset')
-    ? []
-    : ['taskset', '-c', `${core}`];
-}
-
-export function pinned(core: number | undefined, words: readonly [string, ...string[]]): [string, ...string[]] {
-  return [...onCore(core), ...words] as [string, ...string[]];
 }
 
 export function isInstalled(command: string): boolean {

@@ -7,13 +7,13 @@
 import { packageVersion } from '../../rig/versions.js';
 import type { LoadResult } from '../../src/bench/load/index.js';
 import { median } from '../../src/bench/report/index.js';
-import { accessOf, CLIENTS, type ClientName, startServers } from '../compare/contenders/index.js';
-import { serveScript } from '../load/child.js';
+import { accessOf, CLIENTS, type ClientName, startScript, startServers } from '../compare/contenders/index.js';
 import { killFigures } from '../load/kill.js';
 import type { Traffic, ValueTraffic } from '../load/traffic.js';
 import { ClientProcess, fillServers } from '../measure/client.js';
 import type { Connection } from '../measure/load-process.js';
 import { installedPrograms } from '../measure/programs.js';
+import { compiledScript } from '../paths.js';
 import { inMicroseconds, ofLoad, percentile } from '../percentiles.js';
 import { type Context, chosen, type Measurement, roundsOf, type Suite, versus } from '../suite.js';
 
@@ -68,8 +68,8 @@ export const clientSuite: Suite = {
         figures.push(versus([ours.rounds, rounds], name)(cpuId, 'us/op', ({ cpuUsPerCall }) => cpuUsPerCall));
       }
     }
-    const { host, port } = await serveScript(context, 'load/echo');
-    const echo = sideOf(context, { client: 'echo', seeds: [`${host}:${port}`] });
+    const { seeds } = await startScript(context, compiledScript('load/echo'));
+    const echo = sideOf(context, { client: 'echo', seeds });
     const alone = (await closedLoop(context, [...sides.slice(0, 1), echo], STRINGS, 1)).map(({ rounds }) => rounds);
     return [...figures, versus(alone, 'bare echo')('client.depth1', 'us', percentile(50, ofLoad, inMicroseconds))];
   },

@@ -12,7 +12,6 @@ import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Opcode, Status } from '../../src/protocol/index.js';
 import type { Context } from '../suite.js';
-import { CORES } from '../targets/targets.js';
 import { forkScript, responseOf, whenMain } from './child.js';
 import { type Door, Wire } from './wire.js';
 
@@ -201,7 +200,7 @@ export class Abuser {
 
   /** The process ends with the suite at the latest. */
   static async start(context: Context, kind: Kind, aim: Aim): Promise<Abuser> {
-    const child = forkScript(context, 'load/abuser', { kind, aim }, CORES.load);
+    const child = forkScript(context, 'load/abuser', { kind, aim }, 'load');
     await responseOf(child);
     return new Abuser(child);
   }

@@ -3,20 +3,17 @@ import { type ChildProcess, execFile, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { freePort } from '../../rig/ports.js';
-import { launch, pinned, type Target } from '../../rig/process.js';
 import { loadCommand } from '../compare/contenders/conditions.js';
 import { compiledScript } from '../paths.js';
 import type { Context } from '../suite.js';
-import { CORES } from '../targets/targets.js';
 
-/** A core's number, or the cores that `compare` keeps for its load. */
-export type Core = number | 'load';
+/** The cores that `compare` keeps for its load. */
+export type Core = 'load';
 
-/** Starts a script that talks by messages: on this core, or on all. It ends with the suite at the latest. */
+/** Starts a script that talks by messages: on these cores, or on all. It ends with the suite at the latest. */
 export function forkScript(context: Context, name: string, job: unknown, core?: Core): ChildProcess {
   const node: [string, ...string[]] = [process.execPath, ...process.execArgv];
-  const [execPath, ...execArgv] = core === 'load' ? loadCommand(node) : pinned(core, node);
+  const [execPath, ...execArgv] = core === 'load' ? loadCommand(node) : node;
   const child = fork(compiledScript(name), [JSON.stringify(job)], { execPath, execArgv });
   context.defer(() => void child.kill('SIGKILL'));
   return child;
@@ -40,17 +37,8 @@ export async function responseOf<T>(child: ChildProcess): Promise<T> {
 
 /** Runs a script to its end on the load's core, and resolves to the JSON that it prints. */
 export async function runScript<Result>(name: string, job: unknown): Promise<Result> {
-  const [program, ...words] = pinned(CORES.load, [process.execPath, compiledScript(name), JSON.stringify(job)]);
+  const [program, ...words] = loadCommand([process.execPath, compiledScript(name), JSON.stringify(job)]);
   return JSON.parse((await promisify(execFile)(program, words)).stdout) as Result;
-}
-
-/** Starts a script that listens on the port in its first argument, on the server's core. */
-export async function serveScript(context: Context, name: string): Promise<Target> {
-  const port = await freePort();
-  const words = [compiledScript(name), String(port)];
-  const server = await launch({ name, command: process.execPath, words, port, core: CORES.server });
-  context.defer(() => server.stop());
-  return server;
 }
 
 /** Does the job of this process if the module at `url` is its script, and nothing if the module was imported. */

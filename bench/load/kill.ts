@@ -9,13 +9,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KeyHistory } from '../../src/bench/ledger/index.js';
 import { generate, inLanes } from '../../src/bench/load/index.js';
 import { Henge, HengeError } from '../../src/index.js';
+import { HENGE, type Servers, startServers } from '../compare/contenders/index.js';
 import type { Context, Measurement } from '../suite.js';
-import { type start, start as startTarget } from '../targets/targets.js';
 
 /** Several clients, so that every worker has connections when it is killed. */
 const CLIENTS = 4;
 const LANES_PER_CLIENT = 16;
-const WORKERS = 2;
+const SHAPE = { nodes: 1, copies: 1, memoryBytes: 256 * 2 ** 20 };
+const TUNING = { henge: ['--workers=2'], isUnconfined: true };
 const KILLS = 10;
 const DEADLINE_MS = 1_000;
 /** A call that takes this much longer than its deadline counts as hung. */
@@ -38,15 +39,13 @@ interface Lane {
   readonly history: KeyHistory;
 }
 
-type Server = Awaited<ReturnType<typeof start>>;
-
 export async function killFigures(context: Context): Promise<Measurement[]> {
-  const server = await startTarget(context, 'henge', { workers: WORKERS });
+  const server = await startServers(context, HENGE, SHAPE, TUNING);
   const counts: Counts = { operations: 0, lost: 0, mismarked: 0, hung: 0, outside: 0, failed: 0 };
   const run = new KilledRun(counts);
   const lanes: Lane[] = [];
   for (let index = 0; index < CLIENTS; index++) {
-    const client = await Henge.connect({ seeds: [`${server.host}:${server.port}`], deadlineMs: DEADLINE_MS });
+    const client = await Henge.connect({ seeds: server.seeds, deadlineMs: DEADLINE_MS });
     context.defer(() => client.close());
     for (let lane = 0; lane < LANES_PER_CLIENT; lane++)
       lanes.push({ client, key: `kill:${index}:${lane}`, history: new KeyHistory('register') });
@@ -67,12 +66,12 @@ export async function killFigures(context: Context): Promise<Measurement[]> {
   return Object.entries(counts).map(([name, value]) => ({ id: `client.kill.${name}`, unit: 'calls', values: [value] }));
 }
 
-async function killWorkers(context: Context, server: Server, run: KilledRun): Promise<void> {
+async function killWorkers(context: Context, server: Servers, run: KilledRun): Promise<void> {
   const pauseMs = context.isQuick ? 1_500 : 3_000;
   for (let kill = 0; kill < KILLS; kill++) {
     await sleep(pauseMs);
     // Kills the oldest worker. Existing connections do not move, so a new worker has few or none.
-    const victim = server.children()[0];
+    const victim = server.pids()[1];
     if (victim === undefined) throw new Error('the daemon has no worker to kill: the last one was not replaced');
     run.killedAtMs = performance.now();
     process.kill(victim, 'SIGKILL');

@@ -8,16 +8,16 @@ import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ROOT } from '../../rig/paths.js';
-import { pinned, type Target } from '../../rig/process.js';
 import type { Histogram } from '../../src/bench/load/index.js';
+import { loadCommand, type Place } from '../compare/contenders/index.js';
 import { BUILD } from '../paths.js';
-import { CORES, DIALECTS, type TargetName } from '../targets/targets.js';
 
 const run = promisify(execFile);
 const PROGRAM = join(BUILD, 'loadgen');
 /** The generator shares its TLS code with the nodes. */
 const SOURCES = ['bench/native', 'native/tls'].map((folder) => join(ROOT, folder));
 const FLAGS = ['-std=c++17', '-O2', '-Wall', '-Wextra', '-Wconversion', '-Werror'];
+const DIALECTS = { henge: 'henge', redis: 'resp', valkey: 'resp', memcached: 'memcached' } as const;
 
 export interface FillResult {
   readonly operations: number;
@@ -51,20 +51,18 @@ export interface ReplayResult {
   readonly seconds: number;
 }
 
-type Place = Pick<Target, 'name' | 'host' | 'port'>;
-
 /** Options of the generator, named as in bench/native/main.cc. */
 type Options = Readonly<Record<string, string | number>>;
 
 /** Sets the keys 0 to `keys` - 1. */
 export async function fill(target: Place, keys: number, more: Options = {}): Promise<void> {
   const { failed } = (await generate('fill', target, { keys, ...more })) as FillResult;
-  if (failed > 0) throw new Error(`${failed} of ${keys} sets failed while ${target.name} was filled`);
+  if (failed > 0) throw new Error(`${failed} of ${keys} sets failed while ${target.product} was filled`);
 }
 
 export async function load(target: Place, options: Options): Promise<LoadResult> {
   const result = (await generate('load', target, options)) as LoadResult;
-  if (result.failed > 0) throw new Error(`${result.failed} requests to ${target.name} failed or were answered wrongly`);
+  if (result.failed > 0) throw new Error(`${result.failed} requests to ${target.product} got no or a wrong response`);
   return result;
 }
 
@@ -76,8 +74,7 @@ async function generate(action: string, target: Place, options: Options): Promis
   await build();
   const given = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
   const place = ['--host', target.host, '--port', String(target.port)];
-  const dialect = DIALECTS[target.name as TargetName];
-  const [program, ...words] = pinned(CORES.load, [PROGRAM, action, dialect, ...place, ...given]);
+  const [program, ...words] = loadCommand([PROGRAM, action, DIALECTS[target.product], ...place, ...given]);
   // The TLS code finds OpenSSL only if it is loaded together with the program.
   const env = 'tls-cert' in options ? { ...process.env, LD_PRELOAD: 'libssl.so.3' } : process.env;
   const { stdout } = await run(program, words, { env });

@@ -1,27 +1,28 @@
-/** The servers of suites that start them as `compare` does. */
-import { findProgram, HENGE, type Program } from '../compare/contenders/index.js';
+/** The server programs of a suite. */
+import { findProgram, HENGE, INSTALL, type Peer, type Program } from '../compare/contenders/index.js';
 import type { Context } from '../suite.js';
-import type { TargetName } from '../targets/targets.js';
 
-const PEERS = [
-  ['redis-server', 'redis'],
-  ['memcached', 'memcached'],
-] as const;
+/** The names that figures give the peers. */
+const NAMES = { redis: 'redis-server', valkey: 'valkey-server', memcached: 'memcached' } as const;
 
-export type Programs = ReadonlyMap<TargetName, Program>;
+export type ServerName = 'henge' | (typeof NAMES)[Peer];
+export type Programs = ReadonlyMap<ServerName, Program>;
 
-/** Henge and the installed peers, by the names that the figures give them. Notes the others as skipped. */
-export function installedPrograms(context: Context, products: readonly string[] = ['redis', 'memcached']): Programs {
-  const programs = new Map<TargetName, Program>([['henge', HENGE]]);
-  for (const [name, product] of PEERS) {
-    if (!products.includes(product)) continue;
-    const program = findProgram(product);
+/** Henge, and then those of the peers that are installed. Notes the others as skipped. */
+export function installedPrograms(context: Context, peers: readonly Peer[] = ['redis', 'memcached']): Programs {
+  const programs = new Map<ServerName, Program>([['henge', HENGE]]);
+  for (const peer of new Set(peers)) {
+    const program = findProgram(peer);
     if (program === undefined) {
-      context.note(`${name} is not installed: skipped`);
+      context.note(`${NAMES[peer]} is not installed: skipped; ${INSTALL[peer]}`);
       continue;
     }
-    context.version(name, program.version);
-    programs.set(name, program);
+    context.version(NAMES[peer], program.version);
+    programs.set(NAMES[peer], program);
   }
   return programs;
+}
+
+export function installedRedis(context: Context): Program | undefined {
+  return installedPrograms(context, ['redis']).get(NAMES.redis);
 }

@@ -3,16 +3,17 @@
  * writes with 100-byte values.
  */
 
-import { BenchCluster } from '../../rig/bench-cluster.js';
+import type { BenchCluster } from '../../rig/bench-cluster.js';
 import type { LoadResult } from '../../src/bench/load/index.js';
 import { formatNumber } from '../../src/bench/report/index.js';
 import type { AckLevel } from '../../src/index.js';
+import { HENGE, startServers } from '../compare/contenders/index.js';
 import { type Round, runRound } from '../measure/client.js';
 import { inMicroseconds, ofLoad, percentile } from '../percentiles.js';
 import { type Context, type Measurement, roundsOf, versus } from '../suite.js';
-import { CORES } from '../targets/targets.js';
 
 const KEYS = 50_000;
+const MEMORY_BYTES = 256 * 2 ** 20;
 const IN_FLIGHT = 64;
 /** When one node's CPU time is measured, only this node's slots are written, so the others just keep copies. */
 const LEADER = 'a';
@@ -75,8 +76,8 @@ interface Plan {
 async function startSides(context: Context, plans: readonly Plan[]): Promise<Side[]> {
   const sides: Side[] = [];
   for (const { name, nodes, rf, load } of plans) {
-    const cluster = await BenchCluster.start(context, { nodes, rf, core: CORES.server });
-    const side = { name, cluster, load };
+    const { henge } = await startServers(context, HENGE, { nodes, copies: rf, memoryBytes: MEMORY_BYTES });
+    const side = { name, cluster: henge as BenchCluster, load };
     await measure(side, { isFilling: true, warmupMs: 0, durationMs: 1, seed: 1 });
     sides.push(side);
   }

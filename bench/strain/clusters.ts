@@ -3,19 +3,15 @@
  * compares Henge with the client of Redis that was fastest.
  */
 
-import { BenchCluster } from '../../rig/bench-cluster.js';
-import { wholeAgain } from '../../rig/copies.js';
-import { onCore } from '../../rig/process.js';
-import { RedisCluster } from '../../rig/redis/cluster.js';
 import type { LoadResult } from '../../src/bench/load/index.js';
 import { formatNumber, median } from '../../src/bench/report/index.js';
-import { Henge } from '../../src/index.js';
-import { alternate, type Context, type Measurement } from '../suite.js';
-import { CORES, installed } from '../targets/targets.js';
+import { HENGE, startServers } from '../compare/contenders/index.js';
+import { installedRedis } from '../measure/programs.js';
+import { type Context, type Measurement, roundsOf, versus } from '../suite.js';
 import type { ClientName } from './clients.js';
 import { runJob, type Task } from './round.js';
 
-const NODES = 3;
+const SHAPE = { nodes: 3, memoryBytes: 256 * 2 ** 20 };
 
 type Peers = Partial<Record<Task, readonly ClientName[]>>;
 
@@ -31,49 +27,35 @@ export function copiesFigures(context: Context): Promise<Measurement[]> {
 }
 
 async function compare(context: Context, name: string, copies: number, peers: Peers): Promise<Measurement[]> {
-  if ((await installed(context, ['henge', 'redis-server'])).length < 2) return [];
-  const [henge, redis] = await Promise.all([
-    BenchCluster.start(context, { nodes: NODES, rf: copies, core: CORES.server }),
-    RedisCluster.start(context, NODES, { replicas: copies - 1, prefix: onCore(CORES.server) }),
-  ]);
-  await inSync(henge, copies);
+  const program = installedRedis(context);
+  if (program === undefined) return [];
+  const henge = await startServers(context, HENGE, { ...SHAPE, copies });
+  const redis = await startServers(context, program, { ...SHAPE, copies });
   const [rounds, durationMs] = context.isQuick ? [3, 1_000] : [7, 3_000];
   const measurements: Measurement[] = [];
   for (const [task, clients] of Object.entries(peers) as [Task, ClientName[]][]) {
-    const sides = (['henge', ...clients] as const).map((client) => ({ client, results: [] as LoadResult[] }));
-    await alternate(sides, rounds, async ({ client, results }, round) => {
+    const results = await roundsOf(['henge', ...clients] as const, rounds, async (client, round) => {
       const result = await runJob({ client, seeds: (client === 'henge' ? henge : redis).seeds, task, durationMs });
-      results.push(result);
       const cpu = `client ${result.cpuUsPerCall.toFixed(1)} us`;
       context.note(
         `${task} round ${round + 1} ${client}: ${formatNumber(Math.round(result.perSecond))} calls/s, ${cpu}`,
       );
+      return result;
     });
-    measurements.push(...figures(`strain.${name}.${task}`, sides));
+    measurements.push(...figures(`strain.${name}.${task}`, results, clients));
   }
   await Promise.all([henge.stop(), redis.stop()]);
   return measurements;
 }
 
-async function inSync({ seeds, nodes }: BenchCluster, copies: number): Promise<void> {
-  const client = await Henge.connect({ seeds: [...seeds] });
-  const atMs = await wholeAgain(client, nodes, copies).finally(() => client.close());
-  if (atMs === Number.POSITIVE_INFINITY) throw new Error('the copies did not get in sync');
-}
+const rateOf = ({ perSecond }: LoadResult): number => perSecond;
 
-interface Side {
-  readonly client: ClientName;
-  readonly results: readonly LoadResult[];
-}
-
-function figures(id: string, [ours, ...others]: readonly Side[]): Measurement[] {
-  const rates = ({ results }: Side) => results.map(({ perSecond }) => perSecond);
-  const cpu = ({ results }: Side) => results.map(({ cpuUsPerCall }) => cpuUsPerCall);
-  const [best] = others.sort((a, b) => median(rates(b)) - median(rates(a)));
-  if (ours === undefined || best === undefined) return [];
-  const name = best.client;
+function figures(id: string, [ours = [], ...theirs]: LoadResult[][], clients: readonly ClientName[]): Measurement[] {
+  const rates = theirs.map((rounds) => median(rounds.map(rateOf)));
+  const best = rates.indexOf(Math.max(...rates));
+  const figure = versus([ours, theirs[best] ?? []], clients[best] ?? '');
   return [
-    { id, unit: 'calls/s', values: rates(ours), against: { name, values: rates(best) } },
-    { id: `${id}.cpu`, unit: 'us/call', values: cpu(ours), against: { name, values: cpu(best) }, ratio: 'theirs/ours' },
+    figure(id, 'calls/s', rateOf),
+    { ...figure(`${id}.cpu`, 'us/call', ({ cpuUsPerCall }) => cpuUsPerCall), ratio: 'theirs/ours' },
   ];
 }

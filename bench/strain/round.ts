@@ -1,11 +1,6 @@
 /** One closed loop in a fresh process: `node round.js JOB`, with the job and the result in JSON. */
-import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
-import { pinned } from '../../rig/process.js';
 import { inLanes, type LoadResult, type Outcome, runOperation } from '../../src/bench/load/index.js';
-import { compiledScript } from '../paths.js';
-import { CORES } from '../targets/targets.js';
+import { runScript, whenMain } from '../load/child.js';
 import { CLIENTS, type Client, type ClientName } from './clients.js';
 
 /** `scattered` reads random keys, `tagged` the keys of one hash tag. `one` and `all` are writes at these levels. */
@@ -24,13 +19,7 @@ const IN_FLIGHT: Readonly<Record<Task, number>> = { scattered: 8, tagged: 8, one
 const VALUE = 'v'.repeat(100);
 
 export async function runJob(job: Job): Promise<LoadResult> {
-  const [program, ...words] = pinned(CORES.load, [
-    process.execPath,
-    compiledScript('strain/round'),
-    JSON.stringify(job),
-  ]);
-  const { stdout } = await promisify(execFile)(program, words);
-  const result = JSON.parse(stdout) as LoadResult;
+  const result = await runScript<LoadResult>('strain/round', job);
   if (result.failed + result.misses === 0) return result;
   throw new Error(`${job.client} missed ${result.misses} keys, and failed with ${JSON.stringify(result.failures)}`);
 }
@@ -61,9 +50,8 @@ async function operationOf(client: Client, task: Task): Promise<() => Promise<Ou
   };
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const { client, seeds, task, durationMs } = JSON.parse(process.argv[2] ?? '') as Job;
+await whenMain(import.meta.url, async ({ client, seeds, task, durationMs }: Job) => {
   const operation = await operationOf(await CLIENTS[client](seeds), task);
   const result = await runOperation(operation, { durationMs, warmupMs: durationMs / 2, inFlight: IN_FLIGHT[task] });
   process.stdout.write(JSON.stringify(result), () => process.exit(0));
-}
+});

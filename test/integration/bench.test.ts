@@ -95,7 +95,7 @@ test('the load generator speaks TLS', { timeout: RUN_MS_MAX }, async () => {
   const { cert, key } = authority.issue('a');
   await using node = await TestDaemon.start(folder, ...authority.wordsFor({ cert, key }));
   const [host = '', port] = node.address.split(':');
-  const target = { name: 'henge', host, port: Number(port) };
+  const target = { product: 'henge', host, port: Number(port) } as const;
 
   const filled = fill(target, 100, { 'tls-cert': cert, 'tls-key': key, 'tls-ca': authority.file });
 

@@ -12,6 +12,7 @@ export {
   accessOf,
   canRun,
   contenderOf,
+  type Place,
   placeOf,
   type Servers,
   type Shape,

@@ -50,10 +50,17 @@ export interface Servers {
 export interface Tuning {
   /** Further arguments of `henge serve`. */
   readonly henge?: readonly string[];
+  /** Henge runs on all cores, and may raise its priority. This is only for suites that compare it with itself. */
+  readonly isUnconfined?: boolean;
   /** Further settings of Redis and Valkey. */
   readonly redis?: Readonly<Record<string, string | number>>;
   /** Further arguments of memcached. */
   readonly memcached?: readonly string[];
+}
+
+export interface Place extends Pick<Program, 'product'> {
+  readonly host: string;
+  readonly port: number;
 }
 
 type Started = Pick<Servers, 'seeds' | 'henge' | 'redis' | 'stop'> & { roots(): number[] };
@@ -93,14 +100,10 @@ export async function startScript(context: Context, script: string): Promise<Pic
   return { seeds, cpuSeconds: () => roots().reduce((sum, pid) => sum + cpuSecondsOfThreads(pid), 0) };
 }
 
-/** The address of the first server for the native load generator, which picks its dialect by the name. */
-export function placeOf({ program: { product }, seeds }: Servers): Pick<Target, 'name' | 'host' | 'port'> {
+/** The address of the first server, for the native load generator. */
+export function placeOf({ program: { product }, seeds }: Servers): Place {
   const [host = '', port] = seeds[0]?.split(':') ?? [];
-  return {
-    name: product === 'redis' || product === 'valkey' ? `${product}-server` : product,
-    host,
-    port: Number(port),
-  };
+  return { product, host, port: Number(port) };
 }
 
 /** The address of these servers for `openDriver`, in plain JSON. */
@@ -137,16 +140,16 @@ interface Order {
 
 async function startHenge(context: Context, { shape, tuning }: Order): Promise<Started> {
   const { nodes, copies, memoryBytes, hosts, tls } = shape;
-  const secure = tls ? ['--tls-cert', tls.cert, '--tls-key', tls.key, '--tls-ca', tls.ca] : [];
   // A value may take at most a sixteenth of the memory.
   const valueBytesMax = Math.min(MIB, Math.floor(memoryBytes / 32));
   const henge = await BenchCluster.start(context, {
     nodes,
     rf: copies,
     hosts,
+    tls,
     memory: String(memoryBytes),
-    command: serverPrefix(nodes, { needsSession: false }),
-    words: [`--max-value=${valueBytesMax}`, ...secure, ...(tuning.henge ?? [])],
+    command: tuning.isUnconfined ? [] : serverPrefix(nodes, { needsSession: false }),
+    words: [`--max-value=${valueBytesMax}`, ...(tuning.henge ?? [])],
   });
   const client = await connectHenge(henge.seeds, tls);
   await henge.settles(client).finally(() => client.close());
