@@ -5,29 +5,33 @@
  */
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { BenchCluster } from '../rig/bench-cluster.js';
 import { temporaryFolder } from '../rig/folders.js';
 import { Churn, differences, fill } from '../rig/import/churn.js';
 import { type Ended, RunningImport } from '../rig/import/running.js';
-import { connectTo, startSource } from '../rig/import/source.js';
-import { freePort } from '../rig/ports.js';
+import { connectTo } from '../rig/import/source.js';
 import { cpuSecondsOf, memoryBytesOf } from '../rig/process.js';
+import { HENGE, type Program, startServers } from './compare/contenders/index.js';
+import { installedRedis } from './measure/programs.js';
 import { type Context, type Measurement, measureCases, type Suite } from './suite.js';
 
+const SHAPE = { nodes: 1, copies: 1, memoryBytes: 512 * 2 ** 20 };
 const SAMPLE_MS = 250;
 
 export const importSuite: Suite = {
   name: 'import',
   summary: 'henge import of a million keys from Redis, and --follow under random changes',
-  run: (context) =>
-    measureCases(context, [
-      { name: 'copy', measure: copy },
-      { name: 'follow', measure: follow },
-    ]),
+  async run(context) {
+    const program = installedRedis(context);
+    if (program === undefined) return [];
+    return measureCases(context, [
+      { name: 'copy', measure: () => copy(context, program) },
+      { name: 'follow', measure: () => follow(context, program) },
+    ]);
+  },
 };
 
-async function copy(context: Context): Promise<Measurement[]> {
-  const { keys, start } = await prepare(context);
+async function copy(context: Context, program: Program): Promise<Measurement[]> {
+  const { keys, start } = await prepare(context, program);
   using running = start();
   let [memoryBytes, cpuSeconds] = [0, 0];
   const sampler = setInterval(() => {
@@ -43,8 +47,8 @@ async function copy(context: Context): Promise<Measurement[]> {
   ];
 }
 
-async function follow(context: Context): Promise<Measurement[]> {
-  const { keys, start, redis, henge } = await prepare(context);
+async function follow(context: Context, program: Program): Promise<Measurement[]> {
+  const { keys, start, redis, henge } = await prepare(context, program);
   const seed = Number(process.env.HENGE_SEED ?? 1);
   const churn = new Churn(redis, keys, seed);
   context.defer(() => churn.stop());
@@ -61,21 +65,15 @@ async function follow(context: Context): Promise<Measurement[]> {
 }
 
 /** A filled source, and an empty node. */
-async function prepare(context: Context) {
+async function prepare(context: Context, program: Program) {
   const keys = context.isQuick ? 100_000 : 1_000_000;
-  const [{ port }, hengePort] = [await startSource(context, 'redis-server'), await freePort()];
-  const words = [`--redis=127.0.0.1:${hengePort}`, '--workers=1'];
-  const cluster = await BenchCluster.start(context, { nodes: 1, rf: 1, memory: '512mb', words });
-  const [redis, henge] = [connectTo(context, port), connectTo(context, hengePort)];
+  const [source] = (await startServers(context, program, SHAPE)).seeds;
+  const target = await startServers(context, HENGE, SHAPE, { henge: ['--redis=127.0.0.1:0'], isUnconfined: true });
+  const [redis, henge] = [connectTo(context, source), connectTo(context, target.henge?.node('a').redis)];
   const state = join(temporaryFolder(join(tmpdir(), 'henge-import-'), context.defer), 'state');
   await fill(redis, keys);
   const start = (...more: string[]): RunningImport => {
-    const running = new RunningImport([
-      `redis://127.0.0.1:${port}`,
-      `--seeds=${cluster.seeds}`,
-      `--state=${state}`,
-      ...more,
-    ]);
+    const running = new RunningImport([`redis://${source}`, `--seeds=${target.seeds}`, `--state=${state}`, ...more]);
     context.defer(() => running[Symbol.dispose]());
     return running;
   };

@@ -7,8 +7,8 @@
  * `commandTimeout`.
  */
 
-import { isInstalled } from '../rig/process.js';
-import { CALLS, HENGE, NODES, PEERS, type Side } from './outage/sides.js';
+import { installedRedis } from './measure/programs.js';
+import { CALLS, HENGE, NODES, peersOn, type Side } from './outage/sides.js';
 import { fill, watch } from './outage/watch.js';
 import { type Context, type Measurement, measureCases, type Suite } from './suite.js';
 
@@ -19,11 +19,10 @@ export const outageSuite: Suite = {
   name: 'outage',
   summary: 'one, two or all of three nodes killed for good: how long calls take, beside ioredis',
   run(context) {
-    const hasRedis = isInstalled('redis-server');
-    if (!hasRedis) context.note('redis-server is not installed: Henge is measured alone');
+    const redis = installedRedis(context);
     const cases = Array.from({ length: NODES }, (_, index) => NODES - index).map((killed) => ({
       name: `${killed}of${NODES}`,
-      measure: () => outageFigures(context, killed, hasRedis ? PEERS : []),
+      measure: () => outageFigures(context, killed, redis ? peersOn(redis) : []),
     }));
     return measureCases(context, cases);
   },

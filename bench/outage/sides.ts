@@ -4,12 +4,12 @@
  */
 import { once } from 'node:events';
 import type { Cluster } from 'ioredis';
-import { BenchCluster } from '../../rig/bench-cluster.js';
-import { RedisCluster } from '../../rig/redis/cluster.js';
 import { Henge } from '../../src/index.js';
+import { HENGE as PROGRAM, type Program, startServers } from '../compare/contenders/index.js';
 import type { Context } from '../suite.js';
 
 export const NODES = 3;
+const SHAPE = { nodes: NODES, memoryBytes: 256 * 2 ** 20 };
 /** Henge's default deadline, so that both clients give up a call after the same time. */
 const COMMAND_TIMEOUT_MS = 1_000;
 
@@ -36,35 +36,39 @@ export const HENGE: Side = {
   name: 'henge',
   suffix: '',
   async start(context) {
-    const cluster = await BenchCluster.start(context, { nodes: NODES, rf: 2 });
-    const client = await Henge.connect({ seeds: [...cluster.seeds] });
+    const { seeds, henge, stop } = await startServers(context, PROGRAM, { ...SHAPE, copies: 2 });
+    const client = await Henge.connect({ seeds });
     return {
       call(name, key) {
         if (name === 'get') return client.get(key);
         return name === 'set' ? client.set(key, VALUE) : client.getOrSet(key, () => VALUE);
       },
-      kill: async (nodes) => void (await Promise.all(cluster.nodes.slice(0, nodes).map((node) => node.kill()))),
+      kill: async (nodes) => void (await Promise.all(henge?.nodes.slice(0, nodes).map((node) => node.kill()) ?? [])),
       async stop() {
         await client.close();
-        await cluster.stop();
+        await stop();
       },
     };
   },
 };
 
-export const PEERS: readonly Side[] = [
-  { name: 'ioredis', suffix: '', start: (context) => startRedis(context, {}) },
+export const peersOn = (program: Program): readonly Side[] => [
+  { name: 'ioredis', suffix: '', start: (context) => startRedis(context, program, {}) },
   {
     name: 'ioredis, commandTimeout',
     suffix: '.commandTimeout',
-    start: (context) => startRedis(context, { commandTimeout: COMMAND_TIMEOUT_MS }),
+    start: (context) => startRedis(context, program, { commandTimeout: COMMAND_TIMEOUT_MS }),
   },
 ];
 
-async function startRedis(context: Context, redisOptions: { commandTimeout?: number }): Promise<Running> {
-  const cluster = await RedisCluster.start(context, NODES);
+async function startRedis(
+  context: Context,
+  program: Program,
+  redisOptions: { commandTimeout?: number },
+): Promise<Running> {
+  const { seeds, redis, stop } = await startServers(context, program, { ...SHAPE, copies: 1 });
   const ioredis = await import('ioredis');
-  const client = new ioredis.Cluster([...cluster.seeds], { redisOptions });
+  const client = new ioredis.Cluster([...seeds], { redisOptions });
   // Without a listener ioredis prints every failed attempt to connect.
   client.on('error', () => undefined);
   await once(client, 'ready');
@@ -73,10 +77,10 @@ async function startRedis(context: Context, redisOptions: { commandTimeout?: num
       if (name === 'get') return client.get(key);
       return name === 'set' ? client.set(key, VALUE) : getOrSet(client, key);
     },
-    kill: async (nodes) => cluster.kill(nodes),
+    kill: async (nodes) => redis?.kill(nodes),
     async stop() {
       client.disconnect();
-      await cluster.stop();
+      await stop();
     },
   };
 }

@@ -1,12 +1,11 @@
 /** `redis-benchmark -c 50` on one node and on Redis, under the equal conditions of `compare`. */
 
 import { Redis } from 'ioredis';
-import { freePort } from '../../rig/ports.js';
-import { isInstalled } from '../../rig/process.js';
 import { loadAddon } from '../../src/store/index.js';
-import { findProgram, HENGE, INSTALL, startServers } from '../compare/contenders/index.js';
+import { HENGE, startServers } from '../compare/contenders/index.js';
+import { installedRedis } from '../measure/programs.js';
 import type { Case, Context, Measurement } from '../suite.js';
-import { type Load, match, type Side, TESTS } from './redis-benchmark.js';
+import { hasGenerator, type Load, match, type Side, TESTS } from './redis-benchmark.js';
 
 const SHAPE = { nodes: 1, copies: 1, memoryBytes: 256 * 2 ** 20 };
 const DEPTHS = [1, 16];
@@ -39,17 +38,12 @@ const loadLimiter: Loads = async (sides) => {
 };
 
 async function measure(context: Context, words: readonly string[], loads: Loads): Promise<Measurement[]> {
-  const program = findProgram('redis');
-  if (program === undefined || !isInstalled('redis-benchmark')) {
-    context.note(`Redis is not installed: skipped; ${INSTALL.redis}`);
-    return [];
-  }
-  context.version('redis-server', program.version);
-  const address = `127.0.0.1:${await freePort()}`;
-  const henge = await startServers(context, HENGE, SHAPE, { henge: [`--redis=${address}`, ...words] });
+  const program = installedRedis(context);
+  if (program === undefined || !hasGenerator(context)) return [];
+  const henge = await startServers(context, HENGE, SHAPE, { henge: ['--redis=127.0.0.1:0', ...words] });
   const redis = await startServers(context, program, SHAPE);
   const sides: [Side, Side] = [
-    { name: HENGE.name, address, servers: henge },
+    { name: HENGE.name, address: henge.henge?.node('a').redis ?? '', servers: henge },
     { name: program.name, address: redis.seeds[0] ?? '', servers: redis },
   ];
   const measurements: Measurement[] = [];

@@ -7,14 +7,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { BenchCluster } from '../../rig/bench-cluster.js';
 import { total } from '../../rig/copies.js';
 import type { Node } from '../../rig/node.js';
-import { isInstalled } from '../../rig/process.js';
 import { formatNumber } from '../../src/bench/report/index.js';
 import { Henge } from '../../src/index.js';
 import { SLOTS } from '../../src/ring/index.js';
 import { HENGE, type Program, startServers } from '../compare/contenders/index.js';
 import { runRound } from '../measure/client.js';
-import { alternate, type Case, type Context, type Measurement } from '../suite.js';
-import { match, type Side, TESTS } from './redis-benchmark.js';
+import { type Case, type Context, type Measurement, roundsOf, versus } from '../suite.js';
+import { hasGenerator, match, type Side, TESTS } from './redis-benchmark.js';
 
 const SHAPE = { nodes: 2, copies: 1, memoryBytes: 256 * 2 ** 20 };
 export const KEYS = 100_000;
@@ -30,10 +29,7 @@ export const forwarding: Case = {
   async measure(context) {
     const { servers, forwarder, leader } = await startForwarding(context, HENGE);
     const measurements = [await matchClients(context, forwarder, leader)];
-    if (!isInstalled('redis-benchmark')) {
-      context.note('redis-benchmark is not installed: skipped');
-      return measurements;
-    }
+    if (!hasGenerator(context)) return measurements;
     const sides: [Side, Side] = [
       { name: 'forwarded', address: forwarder.redis, servers },
       { name: 'direct', address: leader.redis, servers },
@@ -74,11 +70,10 @@ async function matchClients(context: Context, forwarder: Node, leader: Node): Pr
   const [rounds, durationMs] = context.isQuick ? [3, 600] : [9, 3_000];
   const traffic = { kind: 'strings', keys: KEYS / 10, leader: leader.name } as const;
   const load = { traffic, inFlight: IN_FLIGHT, warmupMs: durationMs / 2, durationMs, isFilling: true };
-  const rates = { always: [] as number[], never: [] as number[] };
-  await alternate(['always', 'never'] as const, rounds, async (forward, round) => {
+  const rates = await roundsOf(['always', 'never'] as const, rounds, async (forward, round) => {
     const { perSecond } = await runRound({ client: 'henge', seeds: [forwarder.address], options: { forward } }, load);
-    rates[forward].push(perSecond);
     context.note(`${id} round ${round + 1} forward ${forward}: ${formatNumber(Math.round(perSecond))} /s`);
+    return perSecond;
   });
-  return { id, unit: 'ops/s', values: rates.always, against: { name: 'direct', values: rates.never } };
+  return versus(rates, 'direct')(id, 'ops/s', Number);
 }

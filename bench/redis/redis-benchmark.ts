@@ -2,9 +2,10 @@
 
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
+import { isInstalled } from '../../rig/process.js';
 import { formatNumber } from '../../src/bench/report/index.js';
 import { loadCommand, type Servers } from '../compare/contenders/index.js';
-import { alternate, type Context, type Measurement } from '../suite.js';
+import { type Context, type Measurement, roundsOf, versus } from '../suite.js';
 
 export const TESTS = ['set', 'get', 'incr'] as const;
 
@@ -40,6 +41,12 @@ export const CONNECTIONS = 50;
 /** The requests of the warm-up, whose rate decides how many fill a round. */
 const WARM_UP_REQUESTS = 10_000;
 
+export function hasGenerator(context: Context): boolean {
+  if (isInstalled('redis-benchmark')) return true;
+  context.note('redis-benchmark is not installed: skipped');
+  return false;
+}
+
 /**
  * The rates of `ours` against `theirs` as `ID`, and the servers' CPU time per request as `ID.cpu`. The generator has
  * one core too, so it can be what limits a rate.
@@ -51,23 +58,20 @@ export async function match(
   load: Load,
 ): Promise<Measurement[]> {
   const [rounds, seconds] = context.isQuick ? [3, 0.5] : [9, 2];
-  const entrants: { side: Side; requests: number; rounds: Round[] }[] = [];
+  const entrants: { side: Side; requests: number }[] = [];
   for (const side of [ours, theirs]) {
     const { perSecond } = await runRound(side, load, WARM_UP_REQUESTS * Math.min(load.depth, 8));
-    entrants.push({ side, requests: Math.ceil(perSecond * seconds), rounds: [] });
+    entrants.push({ side, requests: Math.ceil(perSecond * seconds) });
   }
-  await alternate(entrants, rounds, async ({ side, requests, rounds: results }, round) => {
+  const results = await roundsOf(entrants, rounds, async ({ side, requests }, round) => {
     const result = await runRound(side, load, requests);
-    results.push(result);
     context.note(`${id} round ${round + 1} ${side.name}: ${formatNumber(Math.round(result.perSecond))} /s`);
+    return result;
   });
-  const figure = (name: keyof Round) => {
-    const [values = [], others = []] = entrants.map((entrant) => entrant.rounds.map((round) => round[name]));
-    return { values, against: { name: theirs.name, values: others } };
-  };
+  const figure = versus(results, theirs.name);
   return [
-    { id, unit: 'ops/s', ...figure('perSecond') },
-    { id: `${id}.cpu`, unit: 'us/op', ratio: 'theirs/ours', ...figure('cpuMicroseconds') },
+    figure(id, 'ops/s', ({ perSecond }) => perSecond),
+    { ...figure(`${id}.cpu`, 'us/op', ({ cpuMicroseconds }) => cpuMicroseconds), ratio: 'theirs/ours' },
   ];
 }
 

@@ -50,7 +50,7 @@ export interface Servers {
 export interface Tuning {
   /** Further arguments of `henge serve`. */
   readonly henge?: readonly string[];
-  /** Henge runs on all cores, and may raise its priority. This is only for suites that compare it with itself. */
+  /** Henge runs on all cores, and may raise its priority. This is only for suites in which it has no rival. */
   readonly isUnconfined?: boolean;
   /** Further settings of Redis and Valkey. */
   readonly redis?: Readonly<Record<string, string | number>>;
