@@ -6,18 +6,20 @@
  * the remaining nodes must restore all copies. This is no chaos scenario, because those excuse no loss at `quorum`.
  */
 
-import { BenchCluster } from '../rig/bench-cluster.js';
+import type { Stage } from '../rig/chaos/stage.js';
 import { total, wholeAgain } from '../rig/copies.js';
 import type { LogLine } from '../rig/daemon.js';
-import { Henge, type Topology } from '../src/index.js';
+import { Henge } from '../src/index.js';
 import { buildSlotTable, SLOTS, slotOf } from '../src/ring/index.js';
+import { members } from './aliases/changes.js';
+import { countItems, play } from './aliases/chaos.js';
 import { keyName } from './load/paced.js';
-import { PacedProcess } from './load/paced-process.js';
-import { figure, LEASE_MS, LOAD, ratePerSecond, sleep, tell, WARM_UP_MS } from './load/phases.js';
+import { figure, LEASE_MS, LOAD, ratePerSecond } from './load/phases.js';
 import type { Context, Measurement } from './suite.js';
 
 const RF = 3;
-const VICTIMS = ['b', 'e'] as const;
+const NODES = 'abcde';
+const VICTIMS = ['b', 'e'];
 const GRACE_MS = 3_000;
 /** Time from the kill until the new epoch is published and all slots are taken over. */
 const FAILED_OVER_MS = LEASE_MS + 4_000;
@@ -28,34 +30,31 @@ const RATE_PER_SECOND = 10_000;
 
 export async function twoOfFiveFigures(context: Context): Promise<Measurement[]> {
   const words = [`--grace=${GRACE_MS}ms`, `--rejoin-window=${REJOIN_MS}ms`];
-  const cluster = await BenchCluster.start(context, { nodes: 5, rf: RF, words });
-  const survivors = cluster.nodes.filter(({ name }) => !VICTIMS.some((victim) => victim === name));
-  const client = await Henge.connect({ seeds: survivors.map(({ address }) => address) });
-  context.defer(() => client.close());
-  const base = await client.topology();
-  const load = await PacedProcess.start(context, cluster.seeds, { ...LOAD, ratePerSecond: RATE_PER_SECOND });
-  await sleep(WARM_UP_MS);
-  tell(context, 'two of five: before', await load.mark());
-
-  const killedAtMs = performance.now();
-  await Promise.all(VICTIMS.map((victim) => cluster.node(victim).kill()));
-  await sleep(FAILED_OVER_MS);
-  const reported = await total(client, survivors, 'possibleLossSlots');
-  const restoredMs = (await wholeAgain(client, survivors, RF)) - killedAtMs;
-  const phase = await load.mark();
-  tell(context, 'two of five: both are dead', phase);
-  const { verdict } = await load.stop();
-
-  const exposed = exposedSlots(base);
-  const items = await total(client, survivors, 'items');
+  let [reported, restoredMs, items] = [0, 0, 0];
+  const scenario = {
+    name: 'two of five',
+    cluster: { nodes: NODES, rf: RF, words },
+    async play(stage: Stage) {
+      const survivors = stage.cluster.nodes.filter(({ name }) => !VICTIMS.includes(name));
+      await using client = await Henge.connect({ seeds: survivors.map(({ address }) => address) });
+      await stage.beginPhase('dead');
+      const killedAtMs = performance.now();
+      await Promise.all(VICTIMS.map((victim) => stage.kill(victim, 'forever')));
+      await stage.wait(FAILED_OVER_MS);
+      reported = await total(client, survivors, 'possibleLossSlots');
+      restoredMs = (await wholeAgain(client, survivors, RF)) - killedAtMs;
+    },
+    async after(stage: Stage) {
+      items = await countItems(stage);
+    },
+  };
+  const played = await play(context, scenario, { load: { ...LOAD, ratePerSecond: RATE_PER_SECOND } });
+  const { stage, verdict } = played;
+  const phase = played.phase('dead');
+  const exposed = exposedSlots();
   const itemsWanted = RF * (LOAD.keys - verdict.lost.length);
   const isExposed = (key: number) => exposed.has(slotOf(Buffer.from(keyName(key))));
-  const epochs = new Set(
-    survivors.flatMap(({ log }) => log.filter(isLoss).map(({ epoch, away }) => `${epoch}: ${away}`)),
-  );
-  context.note(`epochs that removed nodes, and which nodes: ${[...epochs].join('; ')}`);
-  await client.close();
-  await cluster.stop();
+  const epochs = new Set(stage.cluster.log.filter(isLoss).map(({ epoch }) => epoch));
   return [
     figure('failover.two.rate', 'requests/s', ratePerSecond(phase)),
     figure('failover.two.failedReads', 'reads', phase.failedReads),
@@ -76,8 +75,8 @@ const isLoss = ({ event, away, isFilling }: LogLine): boolean =>
   event === 'topology' && Array.isArray(away) && away.length > 0 && isFilling !== true;
 
 /** Slots whose leader died together with one of its two replicas. */
-function exposedSlots({ members }: Topology): ReadonlySet<number> {
-  const { rows, rf, members: names } = buildSlotTable(members, RF);
+function exposedSlots(): ReadonlySet<number> {
+  const { rows, rf, members: names } = buildSlotTable(members(NODES), RF);
   const isDead = (index: number | undefined) => VICTIMS.some((victim) => victim === names[index ?? -1]);
   const exposed = new Set<number>();
   for (let slot = 0; slot < SLOTS; slot++) {

@@ -56,7 +56,7 @@ export const KINDS: readonly Kind[] = [
   },
 ];
 
-function members(names: string, weights: Readonly<Record<string, number>> = {}): RingMember[] {
+export function members(names: string, weights: Readonly<Record<string, number>> = {}): RingMember[] {
   return [...names].map((name) => ({ name, zone: 'default', weight: weights[name] ?? 1 }));
 }
 

@@ -1,14 +1,16 @@
 /**
- * Plays a scenario of the chaos suite under the paced load. The scenario injects the faults and makes its own checks.
- * The paced load replaces that of the chaos suite, which keeps every response and is too slow to time anything.
+ * Plays a scenario on the chaos suite's stage, under the paced load. The scenario injects the faults and makes its own
+ * checks. The paced load replaces that of the chaos suite, which keeps every response and is too slow to time anything.
  */
 
 import { Cluster, type ClusterOptions } from '../../rig/chaos/cluster.js';
 import { CLUSTER, type Play } from '../../rig/chaos/play.js';
 import { Stage } from '../../rig/chaos/stage.js';
+import { total } from '../../rig/copies.js';
 import { versionOf } from '../../rig/process.js';
 import { Random } from '../../rig/random.js';
 import type { Audit } from '../../src/bench/ledger/index.js';
+import { Henge } from '../../src/index.js';
 import type { PacedOptions, Phase } from '../load/paced.js';
 import { PacedProcess } from '../load/paced-process.js';
 import { sleep, sum, tell, tellOfEpochs, WARM_UP_MS } from '../load/phases.js';
@@ -24,8 +26,8 @@ export interface Played {
   readonly leaders: readonly string[];
   /** `before`, `play`, those that the scenario begins, and `after`. */
   phase(name: string): Phase;
-  /** The sum over all phases. */
-  total(count: (phase: Phase) => number): number;
+  /** The sum over all phases, or over those of one name. */
+  total(count: (phase: Phase) => number, name?: string): number;
 }
 
 interface Watch {
@@ -50,15 +52,21 @@ export function checkStage({ findings }: Stage): void {
   if (findings.length > 0) throw new Error(findings.map(({ story }) => story).join('; '));
 }
 
+/** The items on the running nodes, with all their copies. */
+export async function countItems({ cluster }: Stage): Promise<number> {
+  await using client = await Henge.connect({ seeds: cluster.seeds });
+  return await total(client, cluster.running, 'items');
+}
+
 /** The nodes are dead afterwards, and their logs can still be read. */
 export async function play(context: Context, scenario: Omit<Play, 'about'>, watch: Watch): Promise<Played> {
   const stage = await openStage(context, scenario.cluster);
   await scenario.before?.(stage);
   const load = await PacedProcess.start(context, stage.cluster.seeds, watch.load);
-  const phases = new Map<string, Phase>();
+  const phases: [name: string, phase: Phase][] = [];
   let current = 'warm-up';
   stage.beginPhase = async (next) => {
-    phases.set(current, await load.mark());
+    phases.push([current, await load.mark()]);
     current = next;
   };
   await sleep(context.isQuick ? 1_000 : WARM_UP_MS);
@@ -70,22 +78,23 @@ export async function play(context: Context, scenario: Omit<Play, 'about'>, watc
   await stage.beginPhase('after');
   await sleep(watch.afterMs ?? 0);
   const { phase: last, verdict } = await load.stop();
-  phases.set(current, last);
+  phases.push([current, last]);
   await scenario.after?.(stage);
   await stage.cluster.kill();
   if (stage.cluster.options.registry === 'etcd') await stage.cluster.registry.stop();
   for (const [name, phase] of phases) tell(context, `${scenario.name}: ${name}`, phase);
-  if (phases.has('dead')) tellOfEpochs(context, stage.cluster, beganAtMs);
+  const byName = new Map(phases);
+  if (byName.has('dead')) tellOfEpochs(context, stage.cluster, beganAtMs);
   checkStage(stage);
   return {
     stage,
     verdict,
     leaders: load.leaders,
     phase(name) {
-      const phase = phases.get(name);
+      const phase = byName.get(name);
       if (phase === undefined) throw new RangeError(`${scenario.name} has no phase ${name}`);
       return phase;
     },
-    total: (count) => sum([...phases.values()].map(count)),
+    total: (count, only) => sum(phases.filter(([name]) => name === (only ?? name)).map(([, phase]) => count(phase))),
   };
 }

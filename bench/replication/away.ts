@@ -7,17 +7,16 @@
  * catch-up reach it as usual, and do not count on either side.
  */
 
-import { BenchCluster } from '../../rig/bench-cluster.js';
-import { total } from '../../rig/copies.js';
+import type { Stage } from '../../rig/chaos/stage.js';
 import { type LogLine, logged } from '../../rig/daemon.js';
 import { formatNumber } from '../../src/bench/report/index.js';
 import { whereIs } from '../../src/cli/report.js';
 import { Henge } from '../../src/index.js';
 import { ITEM_RECORD_BYTES } from '../../src/protocol/index.js';
+import { countItems, play } from '../aliases/chaos.js';
 import { VALUE_BYTES } from '../load/items.js';
-import { keyName, type PacedOptions } from '../load/paced.js';
-import { PacedProcess } from '../load/paced-process.js';
-import { figure, sleep, sum, WARM_UP_MS } from '../load/phases.js';
+import { keyName, keyNames, type PacedOptions } from '../load/paced.js';
+import { against, figure, sum } from '../load/phases.js';
 import { sentSince } from '../measure/change.js';
 import type { Context, Measurement } from '../suite.js';
 
@@ -39,57 +38,43 @@ const LOAD: PacedOptions = {
 };
 
 export async function awayFigures(context: Context): Promise<Measurement[]> {
-  const cluster = await BenchCluster.start(context, {
-    nodes: 3,
-    rf: RF,
-    hasArenas: true,
-    words: ['--log-level=debug'],
-  });
-  const client = await Henge.connect({ seeds: [...cluster.seeds] });
-  context.defer(() => client.close());
-  const copies = await keysCopiedTo(client, VICTIM);
-  const load = await PacedProcess.start(context, cluster.seeds, LOAD);
-  const victim = cluster.node(VICTIM);
-  const witness = cluster.node('a');
-  await sleep(WARM_UP_MS);
-  await load.mark();
-  await victim.kill();
-  await sleep(AWAY_MS);
-  const away = await load.mark();
-
-  const from = witness.log.length;
-  const startedAtMs = performance.now();
-  await victim.start();
-  const readyAtMs = performance.now();
-  const restored = await logged(witness, isWhole, from, RESTORED_MS_MAX);
-  await sleep(SETTLE_MS);
-  const back = await load.mark();
-  const { verdict } = await load.stop();
-  await sleep(SETTLE_MS);
-  const items = await total(client, cluster.nodes, 'items');
-
-  const sent = sentSince(cluster, startedAtMs).filter(({ peer }) => peer === VICTIM_NUMBER);
+  let copies: ReadonlySet<number> = new Set();
+  let [startedAtMs, restoredAtMs, items] = [0, 0, 0];
+  const scenario = {
+    name: 'away',
+    cluster: { rf: RF, hasArenas: true, words: ['--log-level=debug'] },
+    async before(stage: Stage) {
+      copies = await keysCopiedTo(stage, VICTIM);
+    },
+    async play(stage: Stage) {
+      await stage.kill(VICTIM);
+      await stage.wait(AWAY_MS);
+      await stage.beginPhase('back');
+      const witness = stage.cluster.node('a');
+      const from = witness.log.length;
+      startedAtMs = performance.now();
+      await stage.start(VICTIM);
+      restoredAtMs = (await logged(witness, isWhole, from, RESTORED_MS_MAX))?.readAtMs ?? Number.POSITIVE_INFINITY;
+    },
+    async after(stage: Stage) {
+      await stage.wait(SETTLE_MS);
+      items = await countItems(stage);
+    },
+  };
+  const { stage, verdict, phase, total } = await play(context, scenario, { load: LOAD, afterMs: SETTLE_MS });
+  const away = phase('play');
+  const sent = sentSince(stage.cluster, startedAtMs).filter(({ peer }) => peer === VICTIM_NUMBER);
   const sentBytes = sum(sent.map(({ bytes }) => Number(bytes)));
   const missed = away.writtenKeys.filter((key) => copies.has(key));
   const missedBytes = sum(missed.map((key) => ITEM_RECORD_BYTES + keyName(key).length + VALUE_BYTES));
-  const rate = away.writes / away.seconds;
-  context.note(
-    `${formatNumber(Math.round(rate))} writes/s; node ${VICTIM} missed ${formatNumber(missed.length)} keys; ` +
-      `it was ready ${Math.round(readyAtMs - startedAtMs)} ms after its start; ${sent.length} streams sent ` +
-      `${formatNumber(sum(sent.map((line) => Number(line.items))))} items`,
-  );
-  await client.close();
-  await cluster.stop();
+  const sentItems = formatNumber(sum(sent.map((line) => Number(line.items))));
+  context.note(`${VICTIM} missed ${formatNumber(missed.length)} keys; ${sent.length} streams sent ${sentItems} items`);
+  const failedWrites = total((each) => each.failedWrites);
   return [
-    figure('replication.away.rate', 'writes/s', rate),
-    figure('replication.away.failedWrites', 'writes', away.failedWrites + back.failedWrites),
-    figure('replication.away.restored', 'ms', (restored?.readAtMs ?? Number.POSITIVE_INFINITY) - startedAtMs),
-    {
-      id: 'replication.away.sent',
-      unit: 'bytes',
-      values: [sentBytes],
-      against: { name: 'missed', values: [missedBytes] },
-    },
+    figure('replication.away.rate', 'writes/s', away.writes / away.seconds),
+    figure('replication.away.failedWrites', 'writes', failedWrites),
+    figure('replication.away.restored', 'ms', restoredAtMs - startedAtMs),
+    against(figure('replication.away.sent', 'bytes', sentBytes), 'missed', missedBytes),
     figure('replication.away.copiesMissing', 'items', Math.max(0, RF * (LOAD.keys - verdict.lost.length) - items)),
     figure('replication.away.lost', 'writes', verdict.lostWrites),
   ];
@@ -99,10 +84,8 @@ export async function awayFigures(context: Context): Promise<Measurement[]> {
 const isWhole = ({ event, away, returning }: LogLine): boolean =>
   event === 'topology' && [away, returning].every((names) => Array.isArray(names) && names.length === 0);
 
-async function keysCopiedTo(client: Henge, name: string): Promise<ReadonlySet<number>> {
-  const places = await whereIs(
-    client,
-    Array.from({ length: LOAD.keys }, (_, key) => keyName(key)),
-  );
+async function keysCopiedTo({ cluster }: Stage, name: string): Promise<ReadonlySet<number>> {
+  await using client = await Henge.connect({ seeds: cluster.seeds });
+  const places = await whereIs(client, keyNames(LOAD));
   return new Set(places.flatMap(({ node, replicas }, key) => (node === name || replicas.includes(name) ? [key] : [])));
 }
