@@ -94,7 +94,7 @@ export const PARTS: readonly Suite[] = ENTRIES.flatMap(({ parts }) => parts);
 
 export const SUITE_NAMES: readonly string[] = [...new Set([...ENTRIES, ...PARTS].map(({ name }) => name))];
 
-/** The peers that parts run by name. */
+/** The peers that are fetched for a part, and whose tools it finds on PATH. */
 const PEERS_OF = new Map<Suite, readonly Peer[]>([
   [nodeSuite, PEERS],
   ...[clientSuite, memorySuite, hitsSuite].map((part) => [part, ['redis', 'memcached']] as const),

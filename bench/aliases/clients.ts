@@ -8,7 +8,7 @@ import { packageVersion } from '../../rig/versions.js';
 import type { LoadResult } from '../../src/bench/load/index.js';
 import { median } from '../../src/bench/report/index.js';
 import { accessOf, CLIENTS, type ClientName, startScript, startServers } from '../compare/contenders/index.js';
-import { killFigures } from '../load/kill.js';
+import { killFigures } from '../killed-workers.js';
 import type { Traffic, ValueTraffic } from '../load/traffic.js';
 import { ClientProcess, fillServers } from '../measure/client.js';
 import type { Connection } from '../measure/load-process.js';

@@ -8,7 +8,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Audit, Ledger, type State } from '../../src/bench/ledger/index.js';
+import { type Audit, type Judgement, Ledger, type State } from '../../src/bench/ledger/index.js';
 import {
   generate,
   type Histogram,
@@ -34,6 +34,8 @@ const FILL_ATTEMPTS_MAX = 5;
 const SAMPLE_MS = 250;
 /** How long each read of the audit may wait for the cluster to recover. */
 const RECOVERY_MS_MAX = 30_000;
+/** A call that outlasts the deadline of writes by this much has hung. */
+const HANG_MS = 5_000;
 const RETRY_MS = 100;
 const ERRORS_MAX = 20;
 
@@ -84,6 +86,10 @@ export interface Phase {
   readonly degraded: number;
   /** Reads whose value the ledger rules out: none, an older one than was acknowledged, or one that nobody wrote. */
   readonly staleReads: number;
+  /** Those of them whose value was never written, or was reported as not applied. */
+  readonly foreignReads: number;
+  /** Calls that ended long after `writeDeadlineMs`, or never. */
+  readonly hung: number;
   readonly readMs: { readonly p50: number; readonly p99: number; readonly max: number };
   readonly writeMs: { readonly p50: number; readonly p99: number; readonly max: number };
   /** Reads and writes together. */
@@ -192,10 +198,11 @@ export class PacedLoad {
     return phase;
   }
 
-  /** Ends the load. Resolves when every request has ended. */
+  /** Ends the load. Resolves when every request has ended, or has been given up. */
   async stop(): Promise<void> {
     this.#stop.abort();
     await this.#running;
+    this.#recorder.hung += this.#open;
   }
 
   /** Resolves after the load has stopped; to undefined without the option `timeline`. */
@@ -226,7 +233,7 @@ export class PacedLoad {
   }
 
   async #issue(dueAtMs: number): Promise<Outcome> {
-    const { keys, writeShare, writesInTurn } = this.#options;
+    const { keys, writeShare, writesInTurn, writeDeadlineMs = Number.POSITIVE_INFINITY } = this.#options;
     const isWriteDue = this.#writes < ++this.#calls * writeShare;
     if (isWriteDue) this.#writes++;
     const key = isWriteDue && writesInTurn ? this.#writes % keys : Math.floor(Math.random() * keys);
@@ -239,6 +246,7 @@ export class PacedLoad {
     this.#open++;
     const isDone = await (isWrite ? this.#write(key) : this.#read(key));
     this.#open--;
+    if (performance.now() - dueAtMs > writeDeadlineMs + HANG_MS) this.#recorder.hung++;
     end?.(isDone);
     if (!isDone) return { failure: 'FAILED' };
     return isWrite ? 'written' : 'hit';
@@ -273,7 +281,7 @@ export class PacedLoad {
     try {
       const found = await this.#client.get(this.#names[key] ?? '');
       if (found === undefined) this.#recorder.misses++;
-      this.#recorder.read(performance.now() - begunAtMs, judge(stateOf(found)) !== 'right');
+      this.#recorder.read(performance.now() - begunAtMs, judge(stateOf(found)));
       return true;
     } catch (error) {
       this.#recorder.failedReads++;
@@ -300,7 +308,9 @@ class Recorder {
   failedFreeReads = 0;
   failedWrites = 0;
   notIssued = 0;
+  hung = 0;
   #staleReads = 0;
+  #foreignReads = 0;
   readonly #readTimes = new Latencies();
   readonly #writeTimes = new Latencies();
   readonly #errors = new Map<string, number>();
@@ -315,9 +325,10 @@ class Recorder {
     this.#groups = Array.from({ length: groups }, () => undefined);
   }
 
-  read(ms: number, isStale: boolean): void {
+  read(ms: number, judgement: Judgement): void {
     this.#readTimes.record(ms * 1_000);
-    if (isStale) this.#staleReads++;
+    if (judgement !== 'right') this.#staleReads++;
+    if (judgement === 'foreign') this.#foreignReads++;
   }
 
   wrote(key: number, index: number, ms: number): void {
@@ -359,6 +370,8 @@ class Recorder {
       failedFreeReads: this.failedFreeReads,
       failedWrites: this.failedWrites,
       staleReads: this.#staleReads,
+      foreignReads: this.#foreignReads,
+      hung: this.hung,
       readMs: summary(this.#readTimes),
       writeMs: summary(this.#writeTimes),
       callMs: summary(all),

@@ -37,6 +37,31 @@ test('a paced load counts failed reads, failed writes and lost writes apart', as
   expect(await load.judge()).toMatchObject({ lostWrites: 7 });
 });
 
+test('a paced load tells a read of a refused write from one of an old value', async () => {
+  const stored = new Map<string, string>();
+  let isLying = false;
+  const client = {
+    get: async (key: string) => stored.get(key),
+    async set(key: string, value: string) {
+      stored.set(key, value);
+      if (isLying) throw Object.assign(new Error('refused'), { maybeApplied: false });
+    },
+    increment: async () => 0,
+    on: () => undefined,
+    close: async () => undefined,
+  };
+  const load = new PacedLoad(client, { keys: 1, ratePerSecond: 500, writeShare: 0.2, ack: 'one' }, () => 0);
+  await load.fill();
+  isLying = true;
+
+  await load.start();
+  await expect.poll(() => load.mark().foreignReads, { timeout: 20_000 }).toBeGreaterThan(0);
+  await load.stop();
+
+  const { staleReads, foreignReads, hung } = load.mark();
+  expect({ foreignReads, hung }).toEqual({ foreignReads: staleReads, hung: 0 });
+});
+
 test('hit ratios are compared at a size that every server really used', () => {
   const curve = (...points: [number, number][]) => points.map(([mib, hitPercent]) => ({ mib, hitPercent }));
 
