@@ -1,4 +1,4 @@
-/** Thousands of busy connections to one server, with the load of the suite `strain`. */
+/** Thousands of busy connections to one server. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatNumber } from '../../../src/bench/report/index.js';

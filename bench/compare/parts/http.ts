@@ -1,4 +1,4 @@
-/** GET /v1/cache/KEY with the load of the suite `http`, against a bare node:http server. */
+/** GET /v1/cache/KEY under autocannon, against a bare node:http server. */
 import type { Contender } from '../../../src/bench/report/index.js';
 import { BARE_SCRIPT, CONNECTIONS, PATH, shoot, store } from '../../http.js';
 import { type Program, type Servers, startScript, startServers } from '../contenders/index.js';
