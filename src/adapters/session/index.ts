@@ -49,6 +49,19 @@ interface History {
   readonly unchanged?: string | undefined;
 }
 
+/** No literal, for the same reason as `Stored`. */
+class LoadHistory implements History {
+  readonly standing = 'loaded';
+  readonly expiry: number | undefined;
+
+  constructor(
+    readonly id: string,
+    public loaded: Loaded | undefined,
+  ) {
+    this.expiry = loaded?.expiry;
+  }
+}
+
 const EXPRESS_SESSION = { name: 'express-session', from: '1.17.0', below: '2.0.0' };
 const FASTIFY_SESSION = { name: '@fastify/session', from: '10.0.0', below: '12.0.0' };
 const RULES = {
@@ -107,7 +120,7 @@ export class HengeSessionStore extends Emitter {
       if (loaded === undefined) return null;
       // A record outlives its cookie by a moment. @fastify/session would regenerate it, and fail once it has gone.
       if (generationOf(loaded.data) !== undefined && (loaded.expiry ?? Infinity) <= Date.now()) return null;
-      this.#histories.set(loaded.data, { id, standing: 'loaded', loaded, expiry: loaded.expiry });
+      this.#histories.set(loaded.data, new LoadHistory(id, loaded));
       return loaded.data as Session;
     });
   }

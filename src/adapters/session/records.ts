@@ -40,24 +40,37 @@ export interface RecordSettings {
   readonly deadlineMs: number | undefined;
 }
 
-/** What a read found under an id: a session or a tombstone. */
-export interface Stored {
-  readonly value: unknown;
-  readonly version: Version;
-  /** By `Date.now`. */
-  readonly expiresAt: number;
+/**
+ * What a read found under an id: a session or a tombstone. Like `Loaded` it lives as long as its request, and V8 would
+ * pretenure such a literal, which keeps all sessions until a major GC.
+ */
+export class Stored {
+  constructor(
+    readonly value: unknown,
+    readonly version: Version,
+    /** By `Date.now`. */
+    readonly expiresAt: number,
+  ) {}
 }
 
 /** A record with a session. */
-export interface Loaded {
-  readonly stored: Stored;
-  /** A copy of the cookie in the record, and the expiry that this says. */
+export class Loaded {
+  /** A copy of the cookie in the record. */
   readonly cookie: Cookie;
-  readonly cookieExpiry: number | undefined;
   /** The expiry of the cookie in `data`. */
   readonly expiry: number | undefined;
-  /** The session for the app, which may change it. */
-  readonly data: SessionData;
+
+  constructor(
+    readonly stored: Stored,
+    /** The session for the app, which may change it. */
+    readonly data: SessionData,
+    /** The expiry that the record's cookie says. */
+    readonly cookieExpiry: number | undefined,
+  ) {
+    this.cookie = { ...data.cookie };
+    this.expiry = caughtUp(this.cookie, cookieExpiry, stored.expiresAt);
+    if (this.expiry !== cookieExpiry) (data.cookie as { expires: unknown }).expires = formatDate(this.expiry as number);
+  }
 }
 
 /** What a renewal gives a session. */
@@ -439,7 +452,7 @@ function replacing(stored: Stored | undefined, ack: AckLevel, deadlineMs: number
 }
 
 function storedOf({ value, version, ttlMs }: Entry<unknown>, askedAt: number): Stored {
-  return { value: textOf(value), version, expiresAt: askedAt + ttlMs };
+  return new Stored(textOf(value), version, askedAt + ttlMs);
 }
 
 function isSession(stored: Stored | undefined): stored is Stored {
@@ -468,10 +481,7 @@ function loadedOf(stored: Stored | undefined): Loaded | undefined {
   if (data === undefined || !isUsable(data.cookie)) return undefined;
   const cookieExpiry = expiryOf(data.cookie);
   if (data.cookie?.expires && cookieExpiry === undefined) return undefined;
-  const cookie = { ...data.cookie };
-  const expiry = caughtUp(cookie, cookieExpiry, stored.expiresAt);
-  if (expiry !== cookieExpiry) (data.cookie as { expires: unknown }).expires = formatDate(expiry as number);
-  return { stored, cookie, cookieExpiry, expiry, data };
+  return new Loaded(stored, data, cookieExpiry);
 }
 
 /** Undefined: the value is no object in JSON. */

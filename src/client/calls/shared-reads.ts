@@ -36,9 +36,14 @@ export interface NamedRead {
   readonly deadlineAt: number;
 }
 
-interface Named extends NamedRead {
-  readonly call: Call;
-  readonly shared: unknown;
+/** No literal (base/young.ts). */
+class Named {
+  constructor(
+    readonly level: number,
+    readonly deadlineAt: number,
+    readonly call: Call,
+    readonly shared: unknown,
+  ) {}
 }
 
 type Joining = Pick<Draft, 'opcode' | 'flags' | 'encoding' | 'resultKind' | 'deadlineMs' | 'bulk'>;
@@ -145,7 +150,7 @@ export class SharedReads {
     if (call === undefined) return shared;
     this.#named ??= new Map();
     const ofScope = this.#named.get(scope) ?? new Map();
-    this.#named.set(scope, ofScope.set(name, { scope, name, level, deadlineAt, call, shared }));
+    this.#named.set(scope, ofScope.set(name, new Named(level, deadlineAt, call, shared)));
     return shared;
   }
 

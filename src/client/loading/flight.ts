@@ -14,6 +14,7 @@ import { HengeError, type HengeErrorCode } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { appNow } from '../base/moment.js';
 import { performance, setTimeout } from '../base/timers.js';
+import { youngList } from '../base/young.js';
 import { type Lease, tokenOf } from '../calls/response.js';
 import type { Judged } from '../reading/value-resolver.js';
 import type { RequestRouter } from '../routing/request-router.js';
@@ -69,12 +70,14 @@ export interface FlightBase extends LoadEvents {
   ended(flight: Flight, outcome: Outcome | undefined): void;
 }
 
-/** A read of the key, as far as tags depend on it. */
-export interface KeyRead {
-  /** The result of `LoadStamps.sentIn` when it began. */
-  readonly sentBefore: number;
-  /** The reads of the markers of the call's tags. */
-  readonly markers: TagRead[] | undefined;
+/** A read of the key, as far as tags depend on it. No literal (base/young.ts). */
+export class KeyRead {
+  constructor(
+    /** The result of `LoadStamps.sentIn` when it began. */
+    readonly sentBefore: number,
+    /** The reads of the markers of the call's tags. */
+    readonly markers?: TagRead[],
+  ) {}
 }
 
 /** The value, or the error of a read. Each caller handles that by its own `onCacheError`. */
@@ -253,7 +256,7 @@ export class Flight implements Batched {
   #readAgain(): Promise<Judged> {
     const { base, task } = this;
     const read = nextRead(base, task);
-    this.read = this.isForced ? { ...read, markers: undefined } : read;
+    this.read = this.isForced ? new KeyRead(read.sentBefore) : read;
     return this.isForced ? base.cache.lease(task, 0, task.deadlineMs) : base.cache.again(task, read.markers);
   }
 
@@ -432,10 +435,8 @@ export class Flight implements Batched {
 const ignore = (): undefined => undefined;
 
 /** For a read of the key that begins now. */
-export const nextRead = ({ tags }: FlightBase, task: Task): KeyRead => ({
-  sentBefore: tags.loadStamps.sentIn(task.scope),
-  markers: task.tags && [],
-});
+export const nextRead = ({ tags }: FlightBase, task: Task): KeyRead =>
+  new KeyRead(tags.loadStamps.sentIn(task.scope), task.tags && youngList());
 
 /** Asks for the lease of a key whose value is stale. */
 export const leaseOf = (cache: FlightCache, task: Task): Promise<Lease> =>

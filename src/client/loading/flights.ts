@@ -39,7 +39,7 @@ import { Backoff } from './backoff.js';
 import {
   Flight,
   type FlightBase,
-  type KeyRead,
+  KeyRead,
   type LoadEvents,
   leaseOf,
   NO_LEASE,
@@ -60,7 +60,7 @@ import {
   LIST_OPTIONS,
   revalidateMsOf,
   slowMsOf,
-  type Task,
+  Task,
 } from './options.js';
 import { Permits } from './permits.js';
 import { Renewals } from './renewals.js';
@@ -175,7 +175,7 @@ export class Flights {
     const key = typeof given === 'string' ? given : Buffer.from(given);
     const background = backgroundOf(options, settings);
     const id = idOf(key);
-    return {
+    return new Task({
       key,
       id,
       load,
@@ -188,7 +188,7 @@ export class Flights {
       note,
       entry: undefined,
       bulks: undefined,
-    };
+    });
   }
 
   #first(task: Task, kept: { readonly value: unknown } | undefined, read: KeyRead): Promise<Judged> {
@@ -216,7 +216,7 @@ export class Flights {
 
   /** For a flight that begins without a read of the key's markers. */
   #noRead({ scope }: Task): KeyRead {
-    return { sentBefore: this.#base.tags.loadStamps.sentIn(scope), markers: undefined };
+    return new KeyRead(this.#base.tags.loadStamps.sentIn(scope));
   }
 
   /** The key is being written: later callers must not get a value that was read or loaded before. */

@@ -17,7 +17,7 @@ import type { Flights, KeyListener } from './flights.js';
 import { idOf } from './ids.js';
 import { ListBulks } from './list-bulks.js';
 import type { BatchLoader } from './loader.js';
-import { type GetOrSetManyOptions, LIST_OPTIONS, type Task } from './options.js';
+import { type GetOrSetManyOptions, LIST_OPTIONS, Task } from './options.js';
 
 /** Their leases take 10,000 renewals a second. */
 const BATCH_KEYS_DEFAULT = 5_000;
@@ -113,7 +113,8 @@ export class ListLoad implements KeyListener {
     const key = joinKeys(scope, this.call.storedKeyOf(entry.key));
     const note = this.call.note && { nearHits: 0 };
     if (note !== undefined) this.#notes.push(note);
-    const task = { key, id: idOf(key), load, options, tags, deadlineMs, scope, stamp, background, note, entry, bulks };
+    const id = idOf(key);
+    const task = new Task({ key, id, load, options, tags, deadlineMs, scope, stamp, background, note, entry, bulks });
     const read = this.flights.begin(task, this);
     batcher.open.count++;
     return background?.add(read) ?? read;

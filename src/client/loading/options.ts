@@ -97,27 +97,43 @@ export interface LoadingOptions {
 export type LoadSettings = CallDefaults & ValueSettings & Readonly<ReturnType<typeof loadingSettingsOf>>;
 
 /** A call of getOrSet, or one key of getOrSetMany. */
-export interface Task {
-  readonly key: Key;
+export class Task {
+  declare readonly key: Key;
   /** Equal for equal keys, whether they are strings or bytes. */
-  readonly id: string;
-  readonly load: Loader<unknown> | BatchLoader<Key, unknown>;
+  declare readonly id: string;
+  declare readonly load: Loader<unknown> | BatchLoader<Key, unknown>;
   /** The prefix of the call's namespace, to which its tags belong. */
-  readonly scope: string;
-  readonly options: GetOrSetManyOptions;
+  declare readonly scope: string;
+  declare readonly options: GetOrSetManyOptions;
   /** The tags of the options, as nodes see them. */
-  readonly tags: readonly string[] | undefined;
+  declare readonly tags: readonly string[] | undefined;
   /** Of each request. */
-  readonly deadlineMs: number;
+  declare readonly deadlineMs: number;
   /** The value of `FlightBase.stamps` when the call began. */
-  readonly stamp: number;
-  readonly background: Background | undefined;
-  readonly note: ReadNote | undefined;
+  declare readonly stamp: number;
+  declare readonly background: Background | undefined;
+  declare readonly note: ReadNote | undefined;
   /** Undefined for a single call. */
-  readonly entry: BatchEntry | undefined;
-  readonly bulks: ListBulks | undefined;
+  declare readonly entry: BatchEntry | undefined;
+  declare readonly bulks: ListBulks | undefined;
   /** The second load of a refresh, whose first had a conflict. */
-  readonly isRepeat?: boolean;
+  declare readonly isRepeat?: boolean;
+
+  /** Hot path: no literal (base/young.ts), and each field is stored once. */
+  constructor(fields: Task) {
+    this.key = fields.key;
+    this.id = fields.id;
+    this.load = fields.load;
+    this.scope = fields.scope;
+    this.options = fields.options;
+    this.tags = fields.tags;
+    this.deadlineMs = fields.deadlineMs;
+    this.stamp = fields.stamp;
+    this.background = fields.background;
+    this.note = fields.note;
+    this.entry = fields.entry;
+    this.bulks = fields.bulks;
+  }
 }
 
 export const GET_OR_SET_OPTIONS: Names<GetOrSetOptions> = {

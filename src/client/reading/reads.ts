@@ -138,21 +138,11 @@ export class Reads {
     const deadlineAt = router.now + draft.deadlineMs;
     const mayBeStale = options?.stale === true && resultKind === ResultKind.ENTRY;
     const onUnusable = onUnusableOf(options);
-    if (options?.tags === undefined)
-      return { key, flags, resultKind, purpose, deadlineAt, isNear, mayBeStale, onUnusable };
+    const fields = { key, flags, resultKind, purpose, deadlineAt, isNear, mayBeStale, onUnusable };
+    if (options?.tags === undefined) return new OpenRead(fields, undefined);
     const tags = parseTags(options.tags);
-    const reads = client.ask(scope, tags, askingOf({ flags, deadlineAt, isNear }), markers);
-    return {
-      key,
-      flags,
-      resultKind,
-      purpose,
-      deadlineAt,
-      isNear,
-      mayBeStale,
-      onUnusable,
-      given: { scope, tags, reads },
-    };
+    const reads = client.ask(scope, tags, askingOf(fields), markers);
+    return new OpenRead(fields, new GivenTags(scope, tags, reads));
   }
 
   /** A read whose response the near cache may keep. */
@@ -161,4 +151,37 @@ export class Reads {
     draft.deadlineMs = Math.max(1, Math.ceil(draft.deadlineMs - waitedMs));
     return this.requests.send(draft, options);
   }
+}
+
+/** These two wait for the response, so they are no literals (base/young.ts). */
+class OpenRead implements Opening {
+  declare readonly key: Key;
+  declare readonly flags: number;
+  declare readonly resultKind: ResultKind;
+  declare readonly purpose: number;
+  declare readonly deadlineAt: number;
+  declare readonly isNear: boolean;
+  declare readonly mayBeStale: boolean;
+  declare readonly onUnusable: OnUnusable | undefined;
+  declare readonly given: GivenTags | undefined;
+
+  constructor(fields: Omit<OpenRead, 'given'>, given: GivenTags | undefined) {
+    this.key = fields.key;
+    this.flags = fields.flags;
+    this.resultKind = fields.resultKind;
+    this.purpose = fields.purpose;
+    this.deadlineAt = fields.deadlineAt;
+    this.isNear = fields.isNear;
+    this.mayBeStale = fields.mayBeStale;
+    this.onUnusable = fields.onUnusable;
+    this.given = given;
+  }
+}
+
+class GivenTags {
+  constructor(
+    readonly scope: string,
+    readonly tags: readonly string[],
+    readonly reads: TagRead[],
+  ) {}
 }

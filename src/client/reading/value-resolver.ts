@@ -51,7 +51,7 @@ export interface Opening extends Reading {
   /** Heads that this call has read, and whose chunks were gone. */
   readonly lostHeads?: readonly Buffer[];
   /** The caller's tags, whose markers are being read. A value without a stamp of this scope is a miss. */
-  readonly given?: { readonly scope: string; readonly tags: readonly string[]; readonly reads: TagRead[] };
+  readonly given?: { readonly scope: string; readonly tags: readonly string[]; readonly reads: TagRead[] } | undefined;
   /** The caller's earlier entry, and the reads that judge a value with its tags. */
   readonly known?: Known & { readonly scope: string; readonly tags: readonly string[]; readonly reads: TagRead[] };
 }

@@ -44,8 +44,9 @@ export function beginsWith(list: readonly unknown[], tags: readonly string[]): b
 export function parseTags(tags: unknown, countMax = TAGS_MAX): readonly string[] {
   if (!Array.isArray(tags)) throw wrongArgument(`tags must be a list like ['user:7'], not ${shown(tags)}`);
   if (tags.length === lastParsed.length && beginsWith(tags, lastParsed)) return lastParsed;
-  const parsed: string[] = [];
-  for (const tag of tags.length > countMax ? new Set(tags) : tags) parsed.push(parseTag(tag));
+  // A copy has no room to spare, and stays young (base/young.ts).
+  const parsed: string[] = [...(tags.length > countMax ? new Set(tags) : tags)];
+  for (let at = 0; at < parsed.length; at++) parsed[at] = parseTag(parsed[at]);
   if (parsed.length <= TAGS_MAX) lastParsed = parsed;
   if (parsed.length <= countMax) return parsed;
   throw wrongArgument(`too many tags: at most ${countMax} are allowed, not ${parsed.length}`);

@@ -1,6 +1,7 @@
 /** The tags of one client: reads markers, takes stamps, and invalidates. */
 
 import type { HengeError } from '../base/errors.js';
+import { youngList } from '../base/young.js';
 import { type Begun, ReadFlag } from '../calls/call.js';
 import type { NamedRead } from '../calls/shared-reads.js';
 import type { Near } from '../near/near.js';
@@ -44,7 +45,7 @@ export class Tags {
   }
 
   /** Begins to read the markers of the tags, and adds the reads to `reads`. */
-  ask(scope: string, tags: readonly string[], asking: Asking, reads: TagRead[] = []): TagRead[] {
+  ask(scope: string, tags: readonly string[], asking: Asking, reads = youngList<TagRead>()): TagRead[] {
     for (const tag of tags) {
       const own = this.invalidations.verdictOf(scope, tag);
       if (own !== undefined) reads.push(knownMarker(own));

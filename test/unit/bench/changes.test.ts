@@ -47,6 +47,7 @@ test('a paced load tells a read of a refused write from one of an old value', as
       if (isLying) throw Object.assign(new Error('refused'), { maybeApplied: false });
     },
     increment: async () => 0,
+    delete: async () => undefined,
     on: () => undefined,
     close: async () => undefined,
   };

@@ -1,7 +1,7 @@
 /** A value comes back as it went in, or is refused. */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
+import { inspect, isDeepStrictEqual } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { Packr } from 'msgpackr';
@@ -180,6 +180,15 @@ describe('the forms of MessagePack', () => {
       console.log(JSON.stringify((await cache.get('rows')).at(-1)));`;
     const words = ['--disallow-code-generation-from-strings', '--input-type=module'];
     expect(execFileSync(process.execPath, words, { input, encoding: 'utf8' })).toBe('{"id":499,"name":"row 499"}\n');
+  });
+
+  it('generated code makes plain objects, whatever their keys', () => {
+    const row = { constructor: 1, toString: 'a', 7: null, 'v0"];': [2], Object: { plain: 3 } };
+    const rows = Array.from({ length: 300 }, () => row);
+    const last = (roundTrip(rows) as object[]).at(-1);
+    expect(Object.getPrototypeOf(last)).toBe(Object.prototype);
+    expect(Object.getOwnPropertyDescriptors(last)).toEqual(Object.getOwnPropertyDescriptors(row));
+    expect(inspect(last)).toBe(inspect(row));
   });
 
   it('shapes and their code do not pile up', () => {

@@ -1,7 +1,8 @@
 /**
- * Makes the objects of records. V8 builds an object literal several times faster than it adds properties one by one,
- * so a shape that is read often gets a generated function with a literal. Every value defines its own shapes; they are
- * recognised by the bytes of their definitions, so the functions serve all values.
+ * Makes the objects of records. V8 builds an object with known keys several times faster than it adds properties one
+ * by one, so a shape that is read often gets a generated constructor. Every value defines its own shapes; they are
+ * recognised by the bytes of their definitions, so the constructors serve all values.
+ * A literal would be as fast, but could keep every decoded value until a major GC (base/young.ts).
  */
 
 import { RECORD_KEYS_MAX } from './format.js';
@@ -50,9 +51,12 @@ export class Shape {
 
   #generate(): void {
     // Keys come from stored bytes. JSON.stringify makes a string literal of any text.
-    const properties = this.keys.map((key) => `${JSON.stringify(key)}:source.read()`);
+    const names = this.keys.map((_, at) => `v${at}`);
+    const stores = this.keys.map((key, at) => `this[${JSON.stringify(key)}]=${names[at]};`).join('');
+    const reads = names.map(() => 'source.read()').join();
+    const code = `function Object(${names}){${stores}}Object.prototype=plain;return(source)=>new Object(${reads})`;
     try {
-      this.make = new Function('source', `return {${properties.join()}}`) as Shape['make'];
+      this.make = new Function('plain', `'use strict';${code}`)(Object.prototype);
     } catch {
       // The process forbids code generation. The loop gives the same objects.
       Shape.#mayGenerate = false;
