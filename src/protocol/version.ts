@@ -25,21 +25,31 @@ const NODE_AT = 24;
 export const isProvisional = (version: Version): boolean =>
   version.startsWith(NO_EPOCH) || version.charAt(NODE_AT) >= '8';
 
-const scratch = Buffer.alloc(HEX_DIGITS / 2);
+/** The places on the wire of the bytes that the digits stand for. */
+const PLACES = [11, 10, 9, 8, 7, 6, 5, 4, 3, 2, 1, 0, 13, 12];
+const WIRE_BYTES = 16;
+const DIGITS = Buffer.from('0123456789abcdef');
+const codes = Array.from({ length: HEX_DIGITS }, () => 0);
 
-/** Hot path of getEntry and of conditional writes: one string, no other allocation. */
+/** Hot path of misses and of getEntry: one string, no other allocation. Buffer's hex takes twice as long. */
 export function readVersion(bytes: Buffer, at: number): Version {
-  scratch.writeUInt32BE(bytes.readUInt32LE(at + 8), 0);
-  scratch.writeUInt32BE(bytes.readUInt32LE(at + 4), 4);
-  scratch.writeUInt32BE(bytes.readUInt32LE(at), 8);
-  scratch.writeUInt16BE(bytes.readUInt16LE(at + 12), 12);
-  return scratch.toString('hex') as Version;
+  if (at + PLACES.length > bytes.length) throw new RangeError(`${bytes.length} bytes have no version at ${at}`);
+  for (let index = 0; index < PLACES.length; index++) {
+    const byte = bytes[at + (PLACES[index] as number)] as number;
+    codes[2 * index] = DIGITS[byte >> 4] as number;
+    codes[2 * index + 1] = DIGITS[byte & 15] as number;
+  }
+  return String.fromCharCode(...codes) as Version;
 }
 
 export function writeVersion(bytes: Buffer, at: number, version: Version): void {
-  scratch.write(version, 'hex');
-  bytes.writeUInt32LE(scratch.readUInt32BE(8), at);
-  bytes.writeUInt32LE(scratch.readUInt32BE(4), at + 4);
-  bytes.writeUInt32LE(scratch.readUInt32BE(0), at + 8);
-  bytes.writeUInt32LE(scratch.readUInt16BE(12), at + 12);
+  bytes.writeUInt16LE(0, at + WIRE_BYTES - 2);
+  for (let index = 0; index < PLACES.length; index++)
+    bytes[at + (PLACES[index] as number)] = (digitAt(version, 2 * index) << 4) | digitAt(version, 2 * index + 1);
+}
+
+/** The low four bits of a to f count from 1. */
+function digitAt(text: string, at: number): number {
+  const code = text.charCodeAt(at);
+  return (code & 15) + 9 * (code >> 6);
 }
