@@ -18,4 +18,4 @@ export const TOPICS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** The README's rows. The worst loss follows them. */
-export const HEADLINES = ['silence/failed', 'silence/resume', 'silence/staleRows', 'app/paced/p50', 'app/full/rate'];
+export const HEADLINES = ['silence/failed', 'silence/resume', 'slow/p99', 'app/paced/p50', 'app/full/rate'];

@@ -39,7 +39,7 @@ const VALUES = 'on values of about 380 bytes; a tagged value has two tags';
 export const pacedCallsApp: App = {
   ...COMMON,
   name: 'app-calls',
-  seconds: { deployed: { full: 250, quick: 50 } },
+  seconds: { deployed: { full: 280, quick: 50 } },
   settings: { 'Calls of an app': `at an equal rate, ${VALUES}` },
   measure: (context, stage) => measure(context, stage, { names: PACED, isPaced: true }),
 };

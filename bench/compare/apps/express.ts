@@ -21,7 +21,7 @@ const SIZES = {
   tiny: { warmUpCalls: 1, roundMs: 10 },
 };
 /** A crowd's round must outlast many of its requests, or its beginning and end would leave the core idle. */
-const CROWD_ROUND_FACTOR = 3;
+const CROWD_ROUND_FACTOR = 2;
 
 const ROUTE =
   'a route with a session, a rate limiter and five reads by getOrSet, of which two are tagged and ' +
@@ -35,7 +35,7 @@ const COMMON = {
 export const pacedExpressApp: App = {
   ...COMMON,
   name: 'app',
-  seconds: { deployed: { full: 270, quick: 70 } },
+  seconds: { deployed: { full: 420, quick: 70 } },
   settings: { App: `${ROUTE}, at ${RATE} requests/s, and under ${CROWD} visitors who never pause` },
   async measure(context, stage) {
     const size = bySize(context, SIZES);
@@ -44,7 +44,7 @@ export const pacedExpressApp: App = {
     const plain = await withApps(context, { stage, sides: stage.sides, visitors: CROWD }, async (apps) => {
       const runners = apps.map(inBursts);
       const crowd = { warmUpCalls: size.warmUpCalls / 3, roundMs: size.roundMs * CROWD_ROUND_FACTOR };
-      const full = { noun: 'request', inFlight: CROWD, size: crowd, runners } as const;
+      const full = { noun: 'request', inFlight: CROWD, size: crowd, runners, skipsLatency: true } as const;
       return [
         ...(await raceApps(shareOf(context, 0.4), stage, {
           ...paced,
@@ -52,7 +52,7 @@ export const pacedExpressApp: App = {
           label: `Express app ${atRate}`,
           runners,
         })),
-        ...(await raceApps(shareOf(context, 0.7), stage, {
+        ...(await raceApps(shareOf(context, 0.72), stage, {
           ...full,
           workload: `${stage.name}/full`,
           label: 'Express app on a full core',

@@ -27,6 +27,8 @@ export interface Order {
   readonly inFlight: number;
   /** Offers each side this load, instead of as much as it takes. */
   readonly pace?: Required<Pick<Loop, 'rate' | 'inFlight'>>;
+  /** Measures no single caller beside a deployment's closed loop. */
+  readonly skipsLatency?: boolean;
   readonly size: Size;
   /** Henge first. */
   readonly runners: readonly Runner[];
@@ -39,7 +41,7 @@ interface Round {
 }
 
 /** The sign test needs eight rounds, and ignores an outlier from twelve on. */
-const ROUNDS = { full: { min: 12, max: 60 }, quick: { min: 12, max: 30 }, tiny: { min: 3, max: 3 } };
+const ROUNDS = { full: { min: 12, max: 120 }, quick: { min: 12, max: 30 }, tiny: { min: 3, max: 3 } };
 /** The single caller's time, as a share of a round. */
 const ALONE_SHARE = 0.25;
 const EMPTY_LOOPS_MAX = 10;
@@ -51,6 +53,7 @@ export function bySize<T>({ isTiny, isQuick }: CompareContext, sizes: Readonly<R
 export async function raceApps(context: CompareContext, stage: Stage, order: Order): Promise<Case[]> {
   const { workload, noun, inFlight, pace, size, runners } = order;
   const isDeployed = stage.form === 'deployed';
+  const hasLatency = isDeployed && !order.skipsLatency;
   const label = isDeployed ? `${order.label}, deployed` : order.label;
   const closed = { durationMs: size.roundMs, inFlight };
   context.progress(`${label}: warm-up`);
@@ -64,10 +67,10 @@ export async function raceApps(context: CompareContext, stage: Stage, order: Ord
       const loaded = await withCalls(run, { ...closed, ...pace });
       if (pace !== undefined) return { loaded, timed: loaded };
       const single = { durationMs: size.roundMs * ALONE_SHARE, inFlight: 1 };
-      return { loaded, timed: isDeployed ? await withCalls(run, single) : undefined };
+      return { loaded, timed: hasLatency ? await withCalls(run, single) : undefined };
     },
   }));
-  const figures = [...(pace ? [] : [throughput(noun)]), appCpu(noun), ...(isDeployed ? [P50] : [])];
+  const figures = [...(pace ? [] : [throughput(noun)]), appCpu(noun), ...(hasLatency ? [P50] : [])];
   const rounds = bySize(context, ROUNDS);
   const groupOf = ({ contender }: Pick<Runner, 'contender'>): string => contender.server;
   return (await contest(context, { workload, copies: stage.copies, label, entrants, figures, rounds, groupOf })).cases;

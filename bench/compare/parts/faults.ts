@@ -25,7 +25,7 @@ import {
 
 /** For each client. `faultMs` is how long a fault is watched beyond the time that its detection may take. */
 const SIZES = {
-  full: { keys: 3_000, rate: 1_000, deleteRate: 100, warmUpMs: 1_000, quietMs: 500, faultMs: 4_000 },
+  full: { keys: 3_000, rate: 1_000, deleteRate: 100, warmUpMs: 1_000, quietMs: 500, faultMs: 5_000 },
   tiny: { keys: 200, rate: 200, deleteRate: 100, warmUpMs: 50, quietMs: 250, faultMs: 500 },
 };
 /**

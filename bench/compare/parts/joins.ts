@@ -88,7 +88,7 @@ export const joinPart = partOf({
   name: 'join',
   label: 'a node joins',
   setting: 'Join',
-  seconds: 190,
+  seconds: 150,
   size: { items: 100_000, keys: 100_000, valueBytes: 500, memoryBytes: SHAPE.memoryBytes },
 });
 

@@ -19,7 +19,7 @@ import { DETECTION, LOAD, P99, p99In, type Seen, SHAPE, TUNING, timelinesOf, WOR
 const DELAY_MS = 200;
 const LATE_MS = DELAY_MS / 2;
 /** For each client. The p99 of the slow time is taken from `settledMs` on. */
-const FULL = { rounds: 5, keys: 1_000, rate: 250, warmUpMs: 3_000, quietMs: 5_000, settledMs: 10_000, slowMs: 15_000 };
+const FULL = { rounds: 4, keys: 1_000, rate: 250, warmUpMs: 3_000, quietMs: 5_000, settledMs: 10_000, slowMs: 15_000 };
 const TINY = { rounds: 1, keys: 200, rate: 200, warmUpMs: 50, quietMs: 250, settledMs: 250, slowMs: 500 };
 const VALUE_BYTES = 500;
 /** The peers' audits read from replicas, which need this time to catch up. */
