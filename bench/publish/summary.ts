@@ -1,4 +1,4 @@
-/** The README's figures: a few cases against one Redis and against Redis Cluster, and the worst published loss. */
+/** The README's figures: a few cases against one Redis and against a cluster, and the worst published loss. */
 import { type Finding, printable, type Report, verdictOf } from '../../src/bench/report/index.js';
 import { MERGED } from '../merge.js';
 import { type Duel, duelsOf, figureOf, titleOf } from './duels.js';
@@ -13,9 +13,9 @@ export function renderSummary(report: Report): string {
   const shown = HEADLINES.flatMap((id) => findings.filter((one) => one.case.id === id));
   const worst = verdictOf(report).losses.find((loss) => findings.some((one) => one.case === loss.case));
   const rowOf = ({ case: measured, henge }: Finding): string[] => {
-    const duels = duelsOf(report, measured).filter(({ peer }) => peer.contender.id.split('/')[0] === 'redis');
+    const duels = duelsOf(report, measured).filter(({ peer }) => /^(redis|valkey)\b/.test(peer.contender.id));
     return [
-      `${measured === worst?.case ? "Henge's worst loss is " : ''}${titleOf(measured)}`,
+      titleOf(measured) + (measured === worst?.case ? " (Henge's worst loss)" : ''),
       figureOf(henge, measured.unit),
       cellOf(duels.filter(({ peer }) => peer.contender.nodes === 1)),
       cellOf(duels.filter(({ peer }) => peer.contender.nodes > 1)),
@@ -24,17 +24,20 @@ export function renderSummary(report: Report): string {
   const rows = [...shown.filter((one) => one.case !== worst?.case), ...(worst ? [worst] : [])];
   const { cpu, cores } = report.machine;
   return blocks(
-    table(['case', 'Henge', 'one Redis', 'Redis Cluster'], rows.map(rowOf)),
+    table(['case', 'Henge', 'one Redis', 'Redis or Valkey Cluster'], rows.map(rowOf)),
     `Measured by \`${printable(report.command).replaceAll('`', "'")}\` on ${cores} cores of ${plain(cpu)}` +
       `${isMerged(report) ? ', with some parts from a later run' : ''}.`,
   );
 }
 
-/** The first set-up gives the figure. Another one follows with what it adds to the name, such as "with WAIT 1". */
+/** The best server gives the figure. Special set-ups follow with their words, such as "with WAIT 1". */
 function cellOf(duels: readonly Duel[]): string {
-  const figures = duels.map(({ case: { unit }, peer, outcome }, at) => {
-    const setUp = at === 0 ? '' : (/ with .*/.exec(peer.contender.server)?.[0] ?? '');
-    return figureOf(peer, unit) + setUp + (outcome === 'win' || outcome === 'loss' ? '' : ', no clear difference');
+  const setUpOf = ({ peer }: Duel): string => / with (?!a replica).*/.exec(peer.contender.server)?.[0] ?? '';
+  const rankOf = ({ peer, case: { better } }: Duel) => (better === 'lower' ? peer.value : -peer.value);
+  const best = duels.filter((duel) => setUpOf(duel) === '').sort((a, b) => rankOf(a) - rankOf(b));
+  const figures = [...best.slice(0, 1), ...duels.filter(setUpOf)].map((duel) => {
+    const isClear = duel.outcome === 'win' || duel.outcome === 'loss';
+    return figureOf(duel.peer, duel.case.unit) + setUpOf(duel) + (isClear ? '' : ', no clear difference');
   });
   return figures.join('; ') || 'not measured';
 }

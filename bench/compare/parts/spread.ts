@@ -58,14 +58,17 @@ export const spreadPart: Part = {
         const load = { test, depth: DEPTH, keys, generator, connections: CONNECTIONS };
         // All generators send equally many requests, so the slowest one gives the time of the round.
         const play = async (requests: number): Promise<Round> => {
-          const [cpuSeconds, beganMs] = [servers.cpuSeconds(), performance.now()];
+          const cpuSeconds = servers.cpuSeconds();
           const rounds = await Promise.all(
             ports.map(({ address, tag }) =>
               runRound({ name: address, address, servers }, { ...load, prefix: tag }, requests),
             ),
           );
-          const busy = (1_000 * (servers.cpuSeconds() - cpuSeconds)) / (performance.now() - beganMs);
-          return { perSecond: ports.length * Math.min(...rounds.map(({ perSecond }) => perSecond)), busy };
+          const slowest = Math.min(...rounds.map(({ perSecond }) => perSecond));
+          return {
+            perSecond: ports.length * slowest,
+            busy: ((servers.cpuSeconds() - cpuSeconds) * slowest) / requests,
+          };
         };
         const perPort = (await play(warmUpRequests)).perSecond / ports.length;
         const requests = Math.max(8 * CONNECTIONS * DEPTH, Math.ceil(perPort * seconds));

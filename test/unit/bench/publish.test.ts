@@ -79,28 +79,29 @@ test.each([
   expect(readmeRows()?.length ?? 0).toBe(line.startsWith('|') ? 1 : 0);
 });
 
-test('the README has one Redis beside Redis Cluster, says what is unclear, and ends with the worst loss', async () => {
+test('the README has one Redis beside the best cluster, says what is unclear, and ends with the worst loss', async () => {
   const cases = [
     ...REPORT.cases,
     caseOf('app-calls/lock/p50', { henge: around(9), 'redis/one': around(3), redis: around(6) }, LOWER),
     caseOf('app/full/rate', { henge: around(8), 'redis/one': around(8), 'redis/slow': around(2), redis: around(4) }),
     caseOf(
       'silence/failed',
-      { henge: [0, 0, 0, 0, 2], redis: around(400), 'redis/default': around(4000) },
+      { henge: [0, 0, 0, 0, 2], redis: around(400), valkey: around(300), 'redis/default': around(4000) },
       { ...LOWER, unit: '' },
     ),
   ];
   const contenders = [
     ...REPORT.contenders,
+    contender('valkey'),
     contender('redis/one', { nodes: 1 }),
     contender('redis/slow', { server: 'redis' }),
     contender('redis/default', { server: 'redis with its default timeout' }),
   ];
   await published({ ...REPORT, cases, contenders });
   expect(readmeRows()).toEqual([
-    '| silence/failed | 0 (at most 2) | not measured | 400; 4,000 with its default timeout |',
+    '| silence/failed | 0 (at most 2) | not measured | 300; 4,000 with its default timeout |',
     '| app/full/rate | 8 calls/s | 8 calls/s, no clear difference | 4 calls/s |',
-    "| Henge's worst loss is app-calls/lock/p50 | 9 ms | 3 ms | 6 ms |",
+    "| app-calls/lock/p50 (Henge's worst loss) | 9 ms | 3 ms | 6 ms |",
   ]);
 });
 
