@@ -6,6 +6,14 @@ import { blocks, plain, table } from './markdown.js';
 import { publishedIn } from './page.js';
 import { HEADLINES } from './topics.js';
 
+const REMARKS: Readonly<Record<Finding['outcome'], string>> = {
+  win: '',
+  loss: '',
+  tie: ' (no difference)',
+  inconclusive: ' (inconclusive)',
+  unjudged: ' (not judged)',
+};
+
 const isMerged = ({ notes = [] }: Report): boolean => notes.some((note) => note.startsWith(MERGED));
 
 export function renderSummary(report: Report): string {
@@ -36,8 +44,7 @@ function cellOf(duels: readonly Duel[]): string {
   const rankOf = ({ peer, case: { better } }: Duel) => (better === 'lower' ? peer.value : -peer.value);
   const best = duels.filter((duel) => setUpOf(duel) === '').sort((a, b) => rankOf(a) - rankOf(b));
   const figures = [...best.slice(0, 1), ...duels.filter(setUpOf)].map((duel) => {
-    const isClear = duel.outcome === 'win' || duel.outcome === 'loss';
-    return figureOf(duel.peer, duel.case.unit) + setUpOf(duel) + (isClear ? '' : ', no clear difference');
+    return figureOf(duel.peer, duel.case.unit) + setUpOf(duel) + REMARKS[duel.outcome];
   });
   return figures.join('; ') || 'not measured';
 }

@@ -100,7 +100,7 @@ test('the README has one Redis beside the best cluster, says what is unclear, an
   await published({ ...REPORT, cases, contenders });
   expect(readmeRows()).toEqual([
     '| silence/failed | 0 (at most 2) | not measured | 300; 4,000 with its default timeout |',
-    '| app/full/rate | 8 calls/s | 8 calls/s, no clear difference | 4 calls/s |',
+    '| app/full/rate | 8 calls/s | 8 calls/s (no difference) | 4 calls/s |',
     "| app-calls/lock/p50 (Henge's worst loss) | 9 ms | 3 ms | 6 ms |",
   ]);
 });
