@@ -44,7 +44,7 @@ test.for(['redis', 'valkey'] as const)(
       ...['increment 3', 'touch 3  9000', 'delete 2', 'delete 3', 'get 4'],
     ]);
     expect(trace.omissions?.warnings).toEqual([
-      'commands that cannot be replayed: 6 (EVAL 1, MULTI 1, HSET 1, EXEC 1, AUTH 1, SELECT 1)',
+      'commands that cannot be replayed: 4 (EVAL 1, MULTI 1, HSET 1, EXEC 1)',
     ]);
   },
 );

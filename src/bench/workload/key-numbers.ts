@@ -54,7 +54,7 @@ function mixed(word: number): number {
   return (second ^ (second >>> 16)) >>> 0;
 }
 
-export function doubled<Numbers extends Uint8Array | Uint32Array>(numbers: Numbers): Numbers {
+export function doubled<Numbers extends Uint8Array | Uint32Array | Float64Array>(numbers: Numbers): Numbers {
   const longer = new (numbers.constructor as new (length: number) => Numbers)(2 * numbers.length);
   longer.set(numbers);
   return longer;

@@ -20,8 +20,11 @@ export interface Recording extends TracedRequests {
   /** Keys without a size, and the size that they got. */
   readonly unsized: { readonly keys: number; readonly bytes: number };
   readonly warmKeys: number;
-  /** Keys that were read, and those among them whose result the trace does not tell and no write explains. */
-  readonly reads: { readonly all: number; readonly guessedHits: number; readonly guessedMisses: number };
+  /**
+   * Keys that were read, those among them whose result the trace does not tell and no write explains, and those whose
+   * TTL had ended by the trace's times.
+   */
+  readonly reads: Readonly<Record<'all' | 'guessedHits' | 'guessedMisses' | 'expired', number>>;
 }
 
 /** Of all calls together. Each takes up to 9 bytes. */
@@ -38,13 +41,15 @@ const SIZES_SAMPLED = 100_000;
 export class Recorder {
   readonly #numbers = new KeyNumbers();
   readonly #callsByKind = OPERATION_KINDS.map(() => 0);
-  readonly #reads = { all: 0, guessedHits: 0, guessedMisses: 0 };
+  readonly #reads = { all: 0, guessedHits: 0, guessedMisses: 0, expired: 0 };
   #items = new Uint32Array(INITIAL_LENGTH);
   #kinds = new Uint8Array(INITIAL_LENGTH);
   #ttlsMs = new Uint32Array(INITIAL_LENGTH);
   /** 0 for a key that has had no size yet. */
   #sizes = new Uint32Array(INITIAL_LENGTH);
   #traits = new Uint8Array(INITIAL_LENGTH);
+  /** By the trace's times; 0 for a key without a TTL. */
+  #expiriesMs = new Float64Array(INITIAL_LENGTH);
   #length = 0;
   #calls = 0;
   #hasScript = false;
@@ -105,10 +110,21 @@ export class Recorder {
       this.#reads.guessedHits--;
       this.#reads.guessedMisses++;
     }
+    this.#noteExpiry(item, request);
     this.#hasScript ||= kind !== 'getOrSet' || Boolean(ttlMs);
     if (isSameCall) return;
     this.#calls++;
     this.#callsByKind[code] = (this.#callsByKind[code] as number) + 1;
+  }
+
+  #noteExpiry(item: number, { kind, ttlMs, atMs }: Request): void {
+    if (atMs === undefined) return;
+    if (item === this.#expiriesMs.length) this.#expiriesMs = doubled(this.#expiriesMs);
+    const hasExpired = (this.#expiriesMs[item] || Number.POSITIVE_INFINITY) <= atMs;
+    if (isRead(kind)) this.#reads.expired += Number(hasExpired);
+    // An increment keeps the TTL of a key that exists, and a touch creates no key.
+    else if (kind === 'increment' ? hasExpired : kind !== 'touch' || !hasExpired)
+      this.#expiriesMs[item] = ttlMs ? atMs + ttlMs : 0;
   }
 }
 

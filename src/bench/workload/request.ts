@@ -9,6 +9,8 @@ export interface Request {
   /** Undefined if the trace has no operations. */
   readonly kind?: OperationKind | undefined;
   readonly ttlMs?: number | undefined;
+  /** When the request was made, if the trace has TTLs and times. */
+  readonly atMs?: number | undefined;
   /** A further key of the `getMany` before it. */
   readonly isSameCall?: boolean;
   /** The result of a read, if the trace tells it. */

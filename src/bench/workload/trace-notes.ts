@@ -38,6 +38,9 @@ function caveatsOf({ calls, isCut, hasSizes, warnings, coverage, reads }: Record
     reads.guessedHits > 0 &&
       `${guess(reads.guessedHits, 'hits')} of keys from before the trace. ` +
         `If your app reads keys that do not exist, its hit ratio was ${points(reads.guessedHits)} lower`,
+    reads.expired > 0 &&
+      `${figure(reads.expired)} of ${figure(reads.all)} reads came after their key's TTL had ended. A replay keeps ` +
+        `no times, so they may hit, and your app's hit ratio was ${points(reads.expired)} lower`,
     !hasSizes && !hasValues && 'No sizes were read, so every value has 1 KiB',
     isCut && `Only the first ${figure(calls)} requests of the file were read; "requests" in a workload file sets that`,
     leftOut > 0 &&

@@ -73,6 +73,9 @@ const COMMANDS: Readonly<Record<string, readonly [number, Translate]>> = {
   INCRBYFLOAT: [2, increment],
 };
 
+/** These keep up a connection, and are no part of the load. */
+const UPKEEP = new Set(['AUTH', 'CLIENT', 'HELLO', 'PING', 'QUIT', 'SELECT']);
+
 export function redisMonitorReader(hasSizes: boolean, sizeMax: number | undefined): TextReader {
   const omissions = new Omissions();
   const requestsOf = (text: string, line: number): Request[] | undefined => {
@@ -82,14 +85,17 @@ export function redisMonitorReader(hasSizes: boolean, sizeMax: number | undefine
     const name = word.toUpperCase();
     const [argsMin = 0, translate] = COMMANDS[name] ?? [];
     if (args.length < argsMin) return undefined;
-    const requests = translate?.(args, Math.floor(Number(start[1]) * 1_000)) ?? [];
+    if (UPKEEP.has(name)) return [];
+    if (name.startsWith('FLUSH')) omissions.add('flushes, after which reads missed that hit in a replay');
+    const atMs = Math.floor(Number(start[1]) * 1_000);
+    const requests = translate?.(args, atMs) ?? [];
     if (requests.length === 0) omissions.skip(name);
     else if (isConditional(name, args))
       omissions.add('writes that are replayed without their NX, XX or other condition');
     omissions.extraCalls += Math.max(0, requests.filter(({ isSameCall }) => !isSameCall).length - 1);
     return requests.map(({ id, kind, size, ttlMs, isSameCall = false }) => {
       if (hasSizes) checkSize(line, size, sizeMax);
-      return { id: `${start[2]} ${id}`, kind, size: hasSizes ? size : undefined, ttlMs, isSameCall };
+      return { id: `${start[2]} ${id}`, kind, size: hasSizes ? size : undefined, ttlMs, atMs, isSameCall };
     });
   };
   return {

@@ -8,7 +8,7 @@ import {
   type Report,
 } from '../../bench/report/index.js';
 import { copyCount, count, duration, latency, nodeCount } from '../terminal.js';
-import { caveatsOf } from './caveats.js';
+import { caveatsOf, hasExpiredInTurns } from './caveats.js';
 import { about, findingsOf, hitRatioOf, hitRatioText, interruptionOf } from './findings.js';
 import type { Job, Options } from './job.js';
 import type { Measured, Side } from './measure.js';
@@ -115,10 +115,11 @@ function commandOf({ sides }: Measured, { workload, keys, rate, inFlight, proces
 }
 
 function exactCasesOf(
-  { sides }: Measured,
+  measured: Measured,
   job: Job,
   options: Options,
 ): Pick<Case, 'metric' | 'title' | 'unit' | 'better' | 'rounds'>[] {
+  const { sides } = measured;
   // Unless all keys are there throughout, the hit ratio depends on how far a side got.
   const isSteady = !job.isTrace && options.fill && !job.workload.mix.delete;
   const reachOf = ({ trace, result }: Side) => trace?.firstPass.requests ?? result.calls;
@@ -134,7 +135,7 @@ function exactCasesOf(
       metric: 'hitRatio',
       title: `hit ratio${job.isTrace ? ' of the first pass' : ''}${isEven ? '' : ', over unequal numbers of calls'}`,
       unit: '%',
-      better: isEven && !isLimited ? ('higher' as const) : ('neither' as const),
+      better: isEven && !isLimited && !hasExpiredInTurns(measured, job) ? ('higher' as const) : ('neither' as const),
       rounds: ratios,
     },
     memory !== undefined && {

@@ -14,7 +14,7 @@ export async function hengeTarget(cluster: Henge, job: Job, options: Options): P
   const { nodes, rf } = report;
   const each = (of: (node: NodeReport) => string) =>
     [...new Set(nodes.filter(({ isAnswering }) => isAnswering).map(of))].join(', ') || 'unknown';
-  const silent = nodes.filter(({ isAnswering }) => !isAnswering).map(({ name }) => name);
+  const silent = silentIn(report);
   const { levels: { ack = 'one', read = 'primary' } = {}, tags } = job.workload;
   const before = usageOf(report);
   return {
@@ -59,7 +59,12 @@ function exceededLimitOf(cluster: Henge, { workload: { values } }: Job): number 
   return values.kind === 'traced' && values.bytes.some((size) => size > limit) ? limit : undefined;
 }
 
-function usageOf({ nodes }: ClusterReport): Usage {
-  const sum = (field: keyof Usage) => nodes.reduce((total, node) => total + node[field], 0);
-  return { items: sum('items'), bytes: sum('bytes'), evictions: sum('evictions') };
+const silentIn = ({ nodes }: ClusterReport): string[] =>
+  nodes.filter(({ isAnswering }) => !isAnswering).map(({ name }) => name);
+
+function usageOf(report: ClusterReport): Usage {
+  const sum = (field: 'items' | 'bytes' | 'evictions') => report.nodes.reduce((total, node) => total + node[field], 0);
+  const silent = silentIn(report).join(', ');
+  const membership = `epoch ${report.epoch}${silent && `, without ${silent}`}`;
+  return { items: sum('items'), bytes: sum('bytes'), evictions: sum('evictions'), membership };
 }

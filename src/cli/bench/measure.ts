@@ -20,6 +20,8 @@ export interface Measured {
   readonly sides: readonly [Side, ...Side[]];
   /** As planned. Two sides take turns; the run of a single side is unbroken, and cut into rounds afterwards. */
   readonly rounds: number;
+  /** From the first write to the end of the last turn. */
+  readonly elapsedMs: number;
   readonly isInterrupted: boolean;
   /** The run's keys are deleted, or were to be kept. */
   readonly isClean: boolean;
@@ -126,6 +128,7 @@ export class Measurement {
       job: { inFlight, rate },
       options,
     } = this;
+    const beganMs = performance.now();
     for (const side of running) {
       if (options.fill) side.unfilled = await this.#fill(side);
       side.filled = await side.target.usage();
@@ -134,10 +137,10 @@ export class Measurement {
     for (const side of running)
       side.warmUp = await side.generator.run({ inFlight, rate, durationMs: options.warmup, isWarmUp: true });
     const rounds = await (running.length === 1 ? this.#runAlone(running[0] as Running) : this.#takeTurns(running));
-    const isInterrupted = this.signal.aborted;
+    const [elapsedMs, isInterrupted] = [performance.now() - beganMs, this.signal.aborted];
     const sides: Side[] = [];
     for (const side of running) sides.push(await this.#finish(side));
-    return { sides: sides as [Side, ...Side[]], rounds, isInterrupted };
+    return { sides: sides as [Side, ...Side[]], rounds, elapsedMs, isInterrupted };
   }
 
   async #fill({ generator, target: { contender } }: Running): Promise<Unstored> {

@@ -80,7 +80,7 @@ describe('the output of redis-cli monitor', () => {
       expect(told).not.toMatch(/hunt/i);
       if (end > text.indexOf('HELLO')) expect(told).toContain(end < text.length - 1 ? '(1 get)' : '(1 get, 1 set)');
     }
-    expect((await load(text.slice(0, -4))).description).toMatch(/2 \(AUTH 1, HELLO 1\).*cut off.*line 5 on: 1/);
+    expect((await load(text.slice(0, -4))).description).toMatch(/leaves out 1 of .*cut off.*line 5 on: 1/);
   });
 
   test('gives the size of any value', () => {
@@ -284,6 +284,35 @@ describe('a file', () => {
     }
     const calls = firstPass(await load(gzipSync(bytes), 't.oracleGeneral.bin.gz'));
     expect(brief(calls.slice(2_998))).toBe('getOrSet 0 7B, getOrSet 1 8B');
+  });
+});
+
+describe('a capture of Redis', () => {
+  const caveatsOn = async (...lines: [seconds: number, command: string][]) => {
+    const quoted = (command: string) => command.replace(/\S+/g, '"$&"');
+    const text = lines.map(([at, command]) => `${1_700_000_000 + at}.0 [0 127.0.0.1:1] ${quoted(command)}\n`).join('');
+    return (await load(text)).traceCaveats;
+  };
+
+  test('tells of reads that missed because their key had expired or was flushed', async () => {
+    const caveats = await caveatsOn(
+      [0, 'SET a 1 EX 1'],
+      [0, 'SET b 1 EX 1'],
+      [0, 'SET b 1'],
+      [0, 'SET c 1 EX 1'],
+      [0, 'EXPIRE c 9'],
+      [0, 'GET a'],
+      [2, 'GET a'],
+      [2, 'GET b'],
+      [2, 'GET c'],
+      [3, 'FLUSHDB'],
+    );
+    expect(caveats).toContainEqual(expect.stringMatching(/^1 of 4 reads came after .* up to 25.0 points lower$/));
+    expect(caveats).toContainEqual(expect.stringMatching(/flushes, after which .*: 1$/));
+  });
+
+  test('does not count the upkeep of connections as requests that are left out', async () => {
+    expect(await caveatsOn([0, 'SELECT 0'], [0, 'PING'], [0, 'SET a 1'], [0, 'GET a'])).toEqual([]);
   });
 });
 

@@ -1,5 +1,8 @@
 /** Whole runs of `henge bench` on a fake clock, with planted faults in two fake servers. */
-import { afterEach, expect, test, vi } from 'vitest';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { type Driver, runOperation } from '../../../src/bench/load/index.js';
 import { findingsOf, formatFigure, type Report } from '../../../src/bench/report/index.js';
 import { parseReport } from '../../../src/bench/report/read.js';
@@ -19,6 +22,8 @@ const fast: Server = () => after(1);
 const slow: Server = () => after(4);
 const refuse = () => Promise.reject(new Error('BUSY'));
 let pausedMs = 0;
+let membership = 'epoch 1';
+const usage = () => ({ items: 0, bytes: 0, evictions: 0, membership });
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -51,7 +56,8 @@ async function run(servers: Server[], changes: Partial<Options> = {}, signal = n
   const targets = servers.map((server, at) => {
     let calls = 0;
     const route = { get: () => server(calls++), set: nothing, close: nothing };
-    return { contender: contender(at ? 'redis' : 'henge'), route, notes: [], usage: nothing, clear: nothing };
+    const side = { contender: contender(at ? 'redis' : 'henge'), route, notes: [], clear: nothing };
+    return { ...side, before: at ? undefined : usage(), usage: async () => (at ? undefined : usage()) };
   });
   const measured = await onFakeClock(() => new Measurement(targets as unknown as Target[], job, options, signal).run());
   const report: Report = parseReport(JSON.parse(JSON.stringify(reportOf(measured, job, options))), 'report.json');
@@ -146,4 +152,28 @@ test.each([13.35, 13.3502, 13.3498, 1.005])('%d ms reads the same in the table a
 test('a verdict says when its rounds and its figures disagree', () => {
   const steady = rateCase({ henge: [4, 4, 4], redis: [4, 4, 4] }, { overall: { henge: 3, redis: 4 } });
   expect(findingsOf(reportWith([steady]))[0]?.text).toContain('a few rounds were unlike the rest');
+});
+
+test.each([
+  ['2s', 'unjudged'],
+  ['1h', 'loss'],
+])('with a TTL of %s, a lower hit ratio is %s', async (ttl, outcome) => {
+  const folder = mkdtempSync(join(tmpdir(), 'two-sides-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const workload = join(folder, 'short.yaml');
+  writeFileSync(workload, `keys: 2\nmix:\n  get: 100%\nttl: ${ttl}\n`);
+  const missing: Server = (call) => after(1, call % 2 === 0 ? 'v' : null);
+  const { outcomes, text } = await run([missing, fast], { workload });
+  expect([outcomes.hitRatio, /TTLs ran on/.test(text)]).toEqual([outcome, outcome === 'unjudged']);
+});
+
+test("a failover in the other side's turn is told beside the verdict", async () => {
+  const failing: Server = () => {
+    membership = 'epoch 2, without b';
+    return after(1);
+  };
+  membership = 'epoch 1';
+  const { json, text } = await run([fast, failing]);
+  expect(json.caveats).toEqual([expect.stringContaining('from epoch 1 to epoch 2, without b')]);
+  expect(text).toContain('changed during the run');
 });

@@ -47,6 +47,6 @@ export function memoryWarning(job: Job, server: string, infos: readonly string[]
 
 function whenFull(info: string): string {
   if (numberOf(info, 'maxmemory') === 0) return 'It has no maxmemory, so its machine may run out of memory.';
-  if (fieldOf(info, 'maxmemory_policy') !== 'noeviction') return 'It will evict some of its own keys.';
+  if (fieldOf(info, 'maxmemory_policy') !== 'noeviction') return 'It will evict keys of your apps.';
   return "Its policy is noeviction, so it will refuse your apps' writes too.";
 }
