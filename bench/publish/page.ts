@@ -51,8 +51,9 @@ function duelTable(report: Report, findings: readonly Finding[]): string {
 
 function cellOf(duel: Duel | undefined): string {
   if (duel === undefined) return '';
-  const { case: measured, peer, result } = duel;
-  return `${figureOf(peer, measured.unit)}${busyOf(measured.busy?.[peer.contender.id])}: ${result}`;
+  const { case: measured, peer, standings, result } = duel;
+  const client = standings.length > 2 ? ` (${peer.contender.client})` : '';
+  return `${figureOf(peer, measured.unit)}${busyOf(measured.busy?.[peer.contender.id])}${client}: ${result}`;
 }
 
 const busyOf = (share?: number): string => (share === undefined ? '' : ` at ${Math.round(100 * share)} %`);

@@ -50,7 +50,7 @@ test('a server has the figure of its best client', async () => {
   const clients = ['slow', 'fast'].map((client) => contender(client, { server: 'cluster', client }));
   const cases = [caseOf('app/full/rate', { henge: around(50), slow: around(10), fast: around(25) })];
   await published({ ...REPORT, cases, contenders: [...REPORT.contenders, ...clients] });
-  expect(read(PAGE)).toContain('| app/full/rate | 50 calls/s | 25 calls/s: 2.00 × better |');
+  expect(read(PAGE)).toContain('| app/full/rate | 50 calls/s | 25 calls/s (fast): 2.00 × better |');
 });
 
 test('a loss outside the published cases is named, and a win is not', async () => {
@@ -63,16 +63,12 @@ test('a loss outside the published cases is named, and a win is not', async () =
   ]);
 });
 
+const IDLE = '- "app/full/rate" is no capacity, since the core under test was not full';
+
 test.each([
   [{ henge: 0.97, redis: 0.9 }, '| app/full/rate | 50 calls/s at 97 % | 25 calls/s at 90 %: 2.00 × better |'],
-  [
-    { henge: 0.97, redis: 0.4 },
-    '- "app/full/rate" is no capacity, since the core under test was not full: 40 % for redis.',
-  ],
-  [
-    { henge: 0.4, redis: 0.9 },
-    '- "app/full/rate" is no capacity, since the core under test was not full: 40 % for henge.',
-  ],
+  [{ henge: 0.97, redis: 0.4 }, `${IDLE}: 40 % for redis.`],
+  [{ henge: 0.4, redis: 0.9 }, `${IDLE}: 40 % for henge.`],
 ])('a throughput is published only if the core was full: %j', async (busy, line) => {
   await published({ ...REPORT, cases: [caseOf('app/full/rate', { henge: around(50), redis: around(25) }, { busy })] });
   expect(read(PAGE).match(/.*app\/full.*/g)).toEqual([line]);
