@@ -75,7 +75,7 @@ test.each([
   expect(readmeRows()?.length ?? 0).toBe(line.startsWith('|') ? 1 : 0);
 });
 
-test('the README has one Redis beside the best cluster, says what is unclear, and ends with the worst loss', async () => {
+test('the README has one Redis and the best cluster, marks ties, and ends with the worst loss', async () => {
   const cases = [
     ...REPORT.cases,
     caseOf('app-calls/lock/p50', { henge: around(9), 'redis/one': around(3), redis: around(6) }, LOWER),
