@@ -21,7 +21,6 @@ export * from './verdict.js';
 export {
   asPrinted,
   formatFigure,
-  formatInterval,
   formatMachine,
   formatNumber,
   formatQuotient,
