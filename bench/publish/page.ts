@@ -15,7 +15,7 @@ import { TOPICS } from './topics.js';
 /** The notes that tell of something wrong with this run, and not of the method. */
 const TROUBLE = /NOT equal|dropped out|broke a guarantee|is older than|was repeated/;
 
-/** By the names of the blocks. */
+/** Returns the text of each block, by its name. */
 export function renderBlocks(report: Report): Record<string, string> {
   const findings = publishedIn(report);
   const tables = Object.entries(TOPICS).map(([name, ids]) => {

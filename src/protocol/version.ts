@@ -25,7 +25,7 @@ const NODE_AT = 24;
 export const isProvisional = (version: Version): boolean =>
   version.startsWith(NO_EPOCH) || version.charAt(NODE_AT) >= '8';
 
-/** The places on the wire of the bytes that the digits stand for. */
+/** The wire offset of each pair of hex digits. */
 const PLACES = [11, 10, 9, 8, 7, 6, 5, 4, 3, 2, 1, 0, 13, 12];
 const WIRE_BYTES = 16;
 const DIGITS = Buffer.from('0123456789abcdef');

@@ -35,7 +35,7 @@ const COMMON = {
 };
 const VALUES = 'on values of about 380 bytes; a tagged value has two tags';
 
-/** What each call costs a deployed app at an equal rate. */
+/** The cost of each call for a deployed app, at an equal rate. */
 export const pacedCallsApp: App = {
   ...COMMON,
   name: 'app-calls',

@@ -31,7 +31,7 @@ const COMMON = {
   notes: ["The Express app's visitors never pause, so Henge's store skips most renewals of their sessions."],
 };
 
-/** What a deployed app pays at an ordinary load, and how much it serves when its own core is the limit. */
+/** A deployed app's latency and CPU time at an ordinary load, and its throughput on a full core. */
 export const pacedExpressApp: App = {
   ...COMMON,
   name: 'app',

@@ -3,7 +3,7 @@ import { Latencies, type LoadResult, type Outcome, runOperation } from '../../..
 
 export interface Loop {
   readonly durationMs: number;
-  /** With a `rate`, the most calls at once. */
+  /** Concurrent calls. With a `rate`, this is their limit. */
   readonly inFlight: number;
   /** Calls a second, whether or not earlier ones have ended. Without it, the loop is closed. */
   readonly rate?: number;

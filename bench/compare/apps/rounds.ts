@@ -23,7 +23,7 @@ export interface Order {
   readonly workload: string;
   readonly label: string;
   readonly noun: 'call' | 'request';
-  /** Of a closed loop, which the warm-up always is. */
+  /** Concurrent calls of the warm-up, and of a closed loop. */
   readonly inFlight: number;
   /** Offers each side this load, instead of as much as it takes. */
   readonly pace?: Required<Pick<Loop, 'rate' | 'inFlight'>>;

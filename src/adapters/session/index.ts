@@ -49,7 +49,7 @@ interface History {
   readonly unchanged?: string | undefined;
 }
 
-/** No literal, for the same reason as `Stored`. */
+/** The history of a loaded session. It is a class for the same reason as `Stored`. */
 class LoadHistory implements History {
   readonly standing = 'loaded';
   readonly expiry: number | undefined;

@@ -48,7 +48,7 @@ export class Recorder {
   /** 0 for a key that has had no size yet. */
   #sizes = new Uint32Array(INITIAL_LENGTH);
   #traits = new Uint8Array(INITIAL_LENGTH);
-  /** By the trace's times; 0 for a key without a TTL. */
+  /** Each key's expiry on the trace's clock; 0 for a key without a TTL. */
   #expiriesMs = new Float64Array(INITIAL_LENGTH);
   #length = 0;
   #calls = 0;

@@ -64,7 +64,7 @@ export class Omissions {
     this.lose(`lines that are cut off or are no requests, from line ${this.#firstUnreadable} on`, 1);
   }
 
-  /** For requests that the file does not hold in full. */
+  /** Counts requests that the file does not hold in full. */
   lose(what: string, count: number): void {
     this.leftOut += count;
     this.add(what, count);

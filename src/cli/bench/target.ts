@@ -25,6 +25,6 @@ export interface Usage {
   readonly items: number;
   readonly bytes: number;
   readonly evictions: number;
-  /** Of Henge, in words: its epoch, and the nodes that do not respond. */
+  /** Henge's epoch and its silent nodes, in words. */
   readonly membership?: string;
 }

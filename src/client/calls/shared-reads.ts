@@ -36,7 +36,7 @@ export interface NamedRead {
   readonly deadlineAt: number;
 }
 
-/** No literal (base/young.ts). */
+/** A named read that others can share. It is a class to avoid pretenuring (base/young.ts). */
 class Named {
   constructor(
     readonly level: number,

@@ -70,7 +70,7 @@ export interface FlightBase extends LoadEvents {
   ended(flight: Flight, outcome: Outcome | undefined): void;
 }
 
-/** A read of the key, as far as tags depend on it. No literal (base/young.ts). */
+/** A read of the key, as far as tags depend on it. It is a class to avoid pretenuring (base/young.ts). */
 export class KeyRead {
   constructor(
     /** The result of `LoadStamps.sentIn` when it began. */

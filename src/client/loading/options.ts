@@ -119,7 +119,7 @@ export class Task {
   /** The second load of a refresh, whose first had a conflict. */
   declare readonly isRepeat?: boolean;
 
-  /** Hot path: no literal (base/young.ts), and each field is stored once. */
+  /** Hot path: a class avoids pretenuring (base/young.ts), and each field is stored once. */
   constructor(fields: Task) {
     this.key = fields.key;
     this.id = fields.id;

@@ -153,7 +153,7 @@ export class Reads {
   }
 }
 
-/** These two wait for the response, so they are no literals (base/young.ts). */
+/** These two wait for the response, and are classes to avoid pretenuring (base/young.ts). */
 class OpenRead implements Opening {
   declare readonly key: Key;
   declare readonly flags: number;
