@@ -198,6 +198,22 @@ describe.skipIf(redis === undefined)('henge bench --against', { timeout: 90_000 
     expect(await keyspaces()).not.toContain('keys=');
   });
 
+  test('a database that only some masters have is refused', async ({ skip }) => {
+    if (valkey === undefined) return skip('Valkey is not installed');
+    const { address, clients, keyspaces } = await masters(valkey, { 'cluster-databases': 4 });
+    await clients[2]?.call('acl', 'setuser', 'default', '-select');
+    const { status, stderr } = await bench(`--against redis://${address}/2 --no-henge -k 90 --rate 200 --keep`);
+    expect([status, stderr]).toEqual([1, expect.stringContaining('refuses SELECT')]);
+    expect(await keyspaces()).not.toContain('keys=');
+  });
+
+  test("a cluster refuses no command of the manual's user", async () => {
+    const { address, clients } = await masters(redis);
+    for (const client of clients) await client.call('acl', ...manualUser());
+    await summary(`--against bench:PASSWORD@${address} --no-henge -w ${file('w.yaml', MIXED)} --rate 200`);
+    for (const client of clients) expect(await client.call('acl', 'log')).toEqual([]);
+  });
+
   test("the manual's user follows moving slots in a cluster that announces no address", async () => {
     const { address, clients, keyspaces } = await masters(redis);
     const [source, target] = clients as [Redis, Redis];
@@ -206,7 +222,8 @@ describe.skipIf(redis === undefined)('henge bench --against', { timeout: 90_000 
     await Promise.all(slots.map((slot) => target.call('cluster', 'setslot', slot, 'importing', sourceId)));
     await Promise.all(slots.map((slot) => source.call('cluster', 'setslot', slot, 'migrating', targetId)));
     const onAll = (name: string, ...words: string[]) => Promise.all(clients.map((one) => one.call(name, ...words)));
-    await onAll('acl', ...manualUser());
+    // Without EXISTS there is no redirect to learn the kind of address from.
+    await onAll('acl', ...manualUser(), '-exists');
     await onAll('config', 'set', 'cluster-preferred-endpoint-type', 'unknown-endpoint');
     const words = `--against bench:PASSWORD@${address} --no-henge -k 900 --rate 200`;
     expect((await summary(words)).misses).toBe(0);
@@ -297,6 +314,7 @@ describe.skipIf(redis === undefined)('henge bench --against', { timeout: 90_000 
       [1, expect.stringContaining('does not accept this user')],
       [2, expect.stringContaining('--against must be a URL')],
     ]);
+    expect((await bench(`--against redis://127.0.0.1:${port} --no-henge`)).stderr).toContain('give rediss://');
     expect(JSON.stringify([runs, await report(), page()])).not.toContain('cret');
     expect(page()).toContain('Only Redis used TLS');
     expect(await client.info('keyspace')).not.toContain('keys=');

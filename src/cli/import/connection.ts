@@ -32,6 +32,7 @@ const NO_HANDSHAKE =
 const UNTRUSTED = /self.signed certificate|unable to verify the first|unable to get local issuer/;
 /** How a plain command to a TLS port ends. */
 const NO_PLAIN_REPLY = /ECONNRESET|EPIPE|reset|closed the connection|not answer as a Redis/;
+const TLS_HINT = 'Is this the port of your Redis? If it uses TLS, give rediss:// in place of redis://.';
 
 /** The text of an error reply; empty for other errors. */
 export const replyOf = (error: unknown): string =>
@@ -42,6 +43,8 @@ export class Connection {
   /** Why the socket ended. ioredis tells commands only that it is closed. */
   #cause: Error | undefined;
   #isCorked = false;
+  /** A `call` has got a reply, so the port speaks Redis' protocol. */
+  #hasReplied = false;
 
   private constructor(
     readonly address: Address,
@@ -88,11 +91,7 @@ export class Connection {
       return connection;
     } catch (error) {
       connection.close();
-      const failure = connection.explain(error);
-      if (access.tls !== undefined || !NO_PLAIN_REPLY.test(failure.message)) throw failure;
-      throw new Broken(
-        `${failure.message} Is this the port of your Redis? If it uses TLS, give rediss:// in place of redis://.`,
-      );
+      throw connection.explain(error);
     }
   }
 
@@ -145,7 +144,16 @@ export class Connection {
 
   /** Strings of the reply are Buffers. @throws Broken, Refused */
   call(name: string, ...words: Word[]): Promise<unknown> {
-    return this.send(name, words).catch((error) => Promise.reject(this.explain(error)));
+    return this.send(name, words).then(
+      (reply) => {
+        this.#hasReplied = true;
+        return reply;
+      },
+      (error) => {
+        this.#hasReplied ||= replyOf(error) !== '';
+        throw this.explain(error);
+      },
+    );
   }
 
   /** Undefined if the server refuses the command. @throws Broken; Refused if it wants a password */
@@ -171,8 +179,11 @@ export class Connection {
   explain(error: unknown): Failure {
     if (error instanceof Failure) return error;
     const [source, reply] = [`The source at ${textOf(this.address)}`, replyOf(error)];
-    if (reply === '')
-      return new Broken(`${source} cannot be read: ${explainDriverError(this.#cause ?? (error as Error))}.`);
+    if (reply === '') {
+      const reason = explainDriverError(this.#cause ?? (error as Error));
+      const mayBeTls = !this.#hasReplied && this.access.tls === undefined && NO_PLAIN_REPLY.test(reason);
+      return new Broken(`${source} cannot be read: ${reason}.${mayBeTls ? ` ${TLS_HINT}` : ''}`);
+    }
     if (PASSING.test(reply)) return new Broken(`${source} is not ready: ${reply}`);
     if (reply.startsWith('NOAUTH')) {
       return new Refused(`${source} wants a password: put it into the variable HENGE_SOURCE_PASSWORD.`, reply);
