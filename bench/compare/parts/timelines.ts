@@ -30,7 +30,8 @@ export const TUNING = {
 
 export const DETECTION = {
   'Failure detection':
-    `Henge: a lease of ${LEASE_MS} ms, with a folder as registry. Redis Cluster: ` +
+    `A fault has the times under "Faults". Henge: a lease of ${LEASE_MS} ms, with a folder as registry. ` +
+    'Redis Cluster: ' +
     Object.entries(TUNING.redis)
       .map((pair) => pair.join(' '))
       .join(', '),
