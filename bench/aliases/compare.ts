@@ -21,6 +21,8 @@ export async function runPart(context: Context, part: Part, programs: readonly P
       if (contender === undefined || values === undefined) throw new RangeError(`${caseId} has no ${server}`);
       return { values, ...(overall?.[contender] !== undefined && { overall: overall[contender] }) };
     };
-    return { ...sideOf('henge'), against: { name: peer.name, ...sideOf(peer.id) } };
+    const [ours, theirs] = [sideOf('henge'), sideOf(peer.id)];
+    // A slow peer leaves its race early.
+    return { ...ours, values: ours.values.slice(0, theirs.values.length), against: { name: peer.name, ...theirs } };
   };
 }
