@@ -5,6 +5,7 @@
  * The lower level cannot undo a logout that absent nodes hold. A write that rests on a read has a condition, so a node
  * stores it provisionally (native/store/provisional.h). Only new sessions and logouts may be written without one.
  */
+import { reported } from '../../client/base/errors.js';
 import { sleep, uptimeMs } from '../../client/base/real-time.js';
 import { type AckLevel, type Henge, HengeError, type Keyspace } from '../../index.js';
 
@@ -76,8 +77,9 @@ export class DurableWrites {
       const ack = named ?? 'quorum';
       try {
         return await write(ack, deadline, mayHaveRun);
-      } catch (error) {
-        mayHaveRun ||= error instanceof HengeError && error.maybeApplied;
+      } catch (thrown) {
+        mayHaveRun ||= thrown instanceof HengeError && thrown.maybeApplied;
+        const error = reported(thrown, mayHaveRun);
         if (attempt === ATTEMPTS_MAX) throw error;
         if (hasCode(error, 'CONNECTION_LOST')) continue;
         const mayBeNamedYet = named === undefined && (hasCode(error, 'UNREACHABLE') || hasCode(error, 'DEADLINE'));

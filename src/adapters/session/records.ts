@@ -13,6 +13,7 @@
  * Any other value counts as no session. An error would lock its visitor out, even from the login page.
  */
 
+import { reported } from '../../client/base/errors.js';
 import { LinkedMap } from '../../client/base/linked-map.js';
 import { uptimeMs } from '../../client/base/real-time.js';
 import { type AckLevel, type Entry, HengeError, type Keyspace, type Version } from '../../index.js';
@@ -214,7 +215,7 @@ export class SessionRecords {
   async renew(id: string, renewal: Renewal, known?: Loaded): Promise<void> {
     const deadline = new WriteDeadline(this.#deadlineMs);
     let refused: Version | undefined;
-    let hasLostConnection = false;
+    let lost: HengeError | undefined;
     for (let given = known; ; given = undefined) {
       try {
         const loaded = given ?? loadedOf(await this.#reread(id, deadline.msLeft));
@@ -228,8 +229,9 @@ export class SessionRecords {
         // If others write the session until the deadline, they have renewed it.
         if (given === undefined && deadline.hasPassed) return;
       } catch (error) {
-        if (hasLostConnection || !hasCode(error, 'CONNECTION_LOST')) throw error;
-        hasLostConnection = true;
+        if (lost?.maybeApplied) throw reported(error, true);
+        if (lost !== undefined || !hasCode(error, 'CONNECTION_LOST')) throw error;
+        lost = error as HengeError;
       }
     }
   }

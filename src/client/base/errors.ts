@@ -155,3 +155,10 @@ Object.defineProperty(HengeError, Symbol.hasInstance, {
 export const wrongArgument = (message: string): HengeError => new HengeError('INVALID_ARGUMENT', message);
 
 export const closedError = (): HengeError => new HengeError('CLOSED', 'the client is closed');
+
+/** The error of a step, as the error of the whole call. */
+export function reported(error: unknown, maybeApplied: boolean): unknown {
+  if (!(error instanceof HengeError) || error.maybeApplied === maybeApplied) return error;
+  const { code, message, operation, node, address, key } = error;
+  return new HengeError(code, message, { maybeApplied, cause: error, operation, node, address, key });
+}

@@ -8,7 +8,7 @@
  */
 
 import { Encoding, isProvisional, RequestFlag, type Version } from '../../protocol/index.js';
-import { HengeError } from '../base/errors.js';
+import { HengeError, reported } from '../base/errors.js';
 import { Mark, ResultKind } from '../calls/call.js';
 import { TTL_AT } from '../calls/extras.js';
 import { copyOfDraft, type Draft } from '../calls/request.js';
@@ -45,8 +45,10 @@ export async function commit(chunks: Chunks, job: Job, upload: Upload, set: Draf
     if (response === undefined && isConditional) return undefined;
     upload.mayHaveHead = true;
     const isBlind = mayRace && (set.flags & RequestFlag.KEEP_TTL) === 0;
-    if (isBlind && isProvisional(response as Version))
-      await chunks.send(copyOfDraft({ ...set, encoding, value: bytes }));
+    if (isBlind && isProvisional(response as Version)) {
+      const blind = copyOfDraft({ ...set, encoding, value: bytes });
+      await chunks.send(blind).catch((error) => Promise.reject(reported(error, true)));
+    }
     if (old?.head !== undefined) await chunks.deleteAll(job, old.head);
     return isConditional ? response : undefined;
   }

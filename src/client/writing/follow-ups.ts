@@ -13,7 +13,7 @@
  */
 
 import { Encoding, IF_UNWRAPPED_AT, Opcode, RequestFlag, readVersion } from '../../protocol/index.js';
-import { HengeError } from '../base/errors.js';
+import { HengeError, reported } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { runningHashOf } from '../base/key-hash.js';
 import { type Call, type FollowUp, type Found, ReadFlag, ResultKind } from '../calls/call.js';
@@ -249,11 +249,4 @@ function accepts(opcode: number, encoding: number): boolean {
 /** For a user who may not read, and for a corrupt item, the node's response is the result. */
 function ignoreUnreadable(error: unknown): undefined {
   if (!(error instanceof HengeError) || (error.code !== 'REFUSED' && error.code !== 'CORRUPT_VALUE')) throw error;
-}
-
-/** The error of a step, as the error of the whole call. */
-export function reported(error: unknown, maybeApplied: boolean): unknown {
-  if (!(error instanceof HengeError) || error.maybeApplied === maybeApplied) return error;
-  const { code, message, operation, node, address, key } = error;
-  return new HengeError(code, message, { maybeApplied, cause: error, operation, node, address, key });
 }

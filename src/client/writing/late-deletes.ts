@@ -15,7 +15,7 @@
 import { Opcode, RequestFlag } from '../../protocol/index.js';
 import { type Slot, slotOf } from '../../ring/index.js';
 import { shown } from '../base/arguments.js';
-import { closedError, HengeError, wrongArgument } from '../base/errors.js';
+import { closedError, HengeError, reported, wrongArgument } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { eventLoop, setTimeout } from '../base/timers.js';
 import { Mark, ResultKind } from '../calls/call.js';
@@ -29,7 +29,6 @@ import { idOf } from '../order/key-table.js';
 import { isBlind, type Place } from '../order/place.js';
 import { copiesOf, isAnyAway, mayLackCopy } from '../routing/quorum.js';
 import type { RequestRouter } from '../routing/request-router.js';
-import { reported } from './follow-ups.js';
 import { StrayWrites } from './stray-writes.js';
 import type { Writes } from './writes.js';
 

@@ -13,7 +13,7 @@ import {
   readResponse,
   Status,
 } from '../../protocol/index.js';
-import { HengeError } from '../base/errors.js';
+import { HengeError, reported } from '../base/errors.js';
 import { type Call, type FollowUp, Mark } from '../calls/call.js';
 import type { Draft } from '../calls/request.js';
 import { requestError } from '../calls/request-error.js';
@@ -22,7 +22,7 @@ import { hasWrapper } from '../codec/codec.js';
 import { headIn } from '../large/chunks.js';
 import type { Writer } from '../order/held-calls.js';
 import { isTake } from '../order/place.js';
-import { type FollowUpParts, FollowUps, reported, type Write } from './follow-ups.js';
+import { type FollowUpParts, FollowUps, type Write } from './follow-ups.js';
 
 const { IF_ABSENT, IF_VERSION, KEEP_TTL, WANT_META, WANT_WRAPPER } = RequestFlag;
 

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { DurableWrites, WriteDeadline } from '../../../src/adapters/session/durable.js';
+import { SessionRecords } from '../../../src/adapters/session/records.js';
 import * as time from '../../../src/client/base/real-time.js';
 import { HengeError } from '../../../src/index.js';
 
@@ -56,4 +57,32 @@ test('a write to a node that stays silent fails at its deadline, after one reque
 
   await expect(writes.run(write, new WriteDeadline(() => 1_000))).rejects.toMatchObject({ code: 'UNREACHABLE' });
   expect([write.mock.calls.length, clock.nowMs]).toEqual([1, 1_000]);
+});
+
+test.for(['UNREACHABLE', 'NOT_ENOUGH_REPLICAS', 'CONNECTION_LOST'] as const)(
+  'a write may have been applied if its first attempt may, although the last one ends with %s',
+  async (code) => {
+    const topology = async () => ({ rf: 2, members: [{ state: 'in' }, { state: 'in' }] });
+    const writes = new DurableWrites({ client: { topology } } as never);
+    const write = (_ack: string, _deadline: unknown, mayHaveRun: boolean) =>
+      Promise.reject(new HengeError(mayHaveRun ? code : 'CONNECTION_LOST', 'failed', { maybeApplied: !mayHaveRun }));
+
+    await expect(writes.run(write, new WriteDeadline(() => 1_000))).rejects.toMatchObject({ code, maybeApplied: true });
+  },
+);
+
+test('a renewal may have been applied if the read after its lost write fails', async () => {
+  const cookie = { originalMaxAge: 60_000, expires: new Date(Date.now() + 60_000).toJSON() };
+  const keys = {
+    getEntry: vi
+      .fn()
+      .mockResolvedValueOnce({ value: JSON.stringify({ cookie }), version: '1', ttlMs: 60_000 })
+      .mockRejectedValue(new HengeError('UNREACHABLE', 'the node is gone')),
+    set: () => Promise.reject(new HengeError('CONNECTION_LOST', 'the node has died', { maybeApplied: true })),
+  };
+  const records = new SessionRecords(keys as never, { protect: false, deadlineMs: 1_000 }, {} as never);
+
+  const renewed = records.renew('id', { cookie, expiresAt: Date.now() + 60_000 });
+
+  await expect(renewed).rejects.toMatchObject({ code: 'UNREACHABLE', maybeApplied: true });
 });
