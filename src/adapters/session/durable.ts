@@ -5,7 +5,6 @@
  * The lower level cannot undo a logout that absent nodes hold. A write that rests on a read has a condition, so a node
  * stores it provisionally (native/store/provisional.h). Only new sessions and logouts may be written without one.
  */
-import { reported } from '../../client/base/errors.js';
 import { sleep, uptimeMs } from '../../client/base/real-time.js';
 import { type AckLevel, type Henge, HengeError, type Keyspace } from '../../index.js';
 
@@ -79,7 +78,7 @@ export class DurableWrites {
         return await write(ack, deadline, mayHaveRun);
       } catch (thrown) {
         mayHaveRun ||= thrown instanceof HengeError && thrown.maybeApplied;
-        const error = reported(thrown, mayHaveRun);
+        const error = mayHaveRun ? afterDoubt(thrown) : thrown;
         if (attempt === ATTEMPTS_MAX) throw error;
         if (hasCode(error, 'CONNECTION_LOST')) continue;
         const mayBeNamedYet = named === undefined && (hasCode(error, 'UNREACHABLE') || hasCode(error, 'DEADLINE'));
@@ -119,6 +118,12 @@ export class DurableWrites {
 /** Undefined: no node has named the members in time. */
 function levelWithin(asked: AckLevel | Promise<AckLevel>, ms: number): Promise<AckLevel | undefined> {
   return Promise.race([asked, ms > 0 ? sleep(ms, { ref: false }).then(() => undefined) : undefined]);
+}
+
+/** The error of a write of which an earlier request may have run. */
+export function afterDoubt(error: unknown): unknown {
+  if (!(error instanceof HengeError) || error.maybeApplied) return error;
+  return new HengeError(error.code, error.message, { maybeApplied: true, cause: error });
 }
 
 export function hasCode(error: unknown, code: HengeError['code']): boolean {

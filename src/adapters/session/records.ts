@@ -13,7 +13,6 @@
  * Any other value counts as no session. An error would lock its visitor out, even from the login page.
  */
 
-import { reported } from '../../client/base/errors.js';
 import { LinkedMap } from '../../client/base/linked-map.js';
 import { uptimeMs } from '../../client/base/real-time.js';
 import { type AckLevel, type Entry, HengeError, type Keyspace, type Version } from '../../index.js';
@@ -31,7 +30,7 @@ import {
   type SessionData,
 } from './cookies.js';
 import { formatDate } from './dates.js';
-import { type Attempt, AWAITS_NO_MEMBERS, DurableWrites, hasCode, WriteDeadline } from './durable.js';
+import { type Attempt, AWAITS_NO_MEMBERS, afterDoubt, DurableWrites, hasCode, WriteDeadline } from './durable.js';
 import { ProtectedShare } from './share.js';
 import { isSuperseded } from './superseded.js';
 
@@ -229,7 +228,7 @@ export class SessionRecords {
         // If others write the session until the deadline, they have renewed it.
         if (given === undefined && deadline.hasPassed) return;
       } catch (error) {
-        if (lost?.maybeApplied) throw reported(error, true);
+        if (lost?.maybeApplied) throw afterDoubt(error);
         if (lost !== undefined || !hasCode(error, 'CONNECTION_LOST')) throw error;
         lost = error as HengeError;
       }
