@@ -198,7 +198,7 @@ describe.skipIf(redis === undefined)('henge bench --against', { timeout: 90_000 
     expect(await keyspaces()).not.toContain('keys=');
   });
 
-  test('a database that only some masters have is refused', async ({ skip }) => {
+  test('a run is refused if one master does not select its database', async ({ skip }) => {
     if (valkey === undefined) return skip('Valkey is not installed');
     const { address, clients, keyspaces } = await masters(valkey, { 'cluster-databases': 4 });
     await clients[2]?.call('acl', 'setuser', 'default', '-select');
