@@ -52,7 +52,9 @@ export async function takeStamp(
   const signal = options?.signal;
   if (signal?.aborted) throw abortError(signal);
   const now =
-    options?.create === false ? tags.clock.peek(scope, deadlineAt) : tags.momentFor(scope, undefined, deadlineAt);
+    options?.create === false
+      ? tags.clock.peek(scope, deadlineAt)
+      : tags.momentFor(scope, undefined, deadlineAt, settings.ackFlags !== 0);
   const moment = await (signal === undefined ? now : abortable(now, signal));
   return moment === undefined ? undefined : stampOf(moment, scope);
 }

@@ -14,10 +14,13 @@ import { ALWAYS, CLOCK_TTL_MS, clockKey, explained } from './markers.js';
 import { NEVER } from './options.js';
 
 /** The clock's version, or the token of its fill lease if it is missing. A user who may only read gets no token. */
-export type ClockReading = { readonly moment: string; readonly log: string } | { readonly token: Version | undefined };
+export type ClockReading =
+  | { readonly moment: string; readonly log: string; readonly ageMs: number }
+  | { readonly token: Version | undefined };
 
 /** Among the shared reads of a scope. No tag is empty. */
 const NAME = '';
+const CONFIRMED_MAX = 1_024;
 
 interface Advance {
   readonly ack: AckLevel;
@@ -27,6 +30,8 @@ interface Advance {
 export class Clock {
   /** Readings whose token has been used. Thousands of refills may share one. */
   readonly #used = new WeakSet<ClockReading>();
+  /** The bases of new clocks that a quorum has. */
+  readonly #confirmed = new Set<string>();
 
   constructor(private readonly store: MarkerStore) {}
 
@@ -59,6 +64,27 @@ export class Clock {
       if ('moment' in reading) return reading.moment;
       this.start(scope, reading, deadlineAt);
       return (await this.#entry(scope, false, deadlineAt))?.version ?? NEVER;
+    } catch (error) {
+      throw explained(error);
+    }
+  }
+
+  /**
+   * As `now`, for a value that must outlast a failover. Reads create clocks at `one`, so a new one may be on a leader
+   * that is cut off, and its loss would end all values with its moments.
+   */
+  async lasting(scope: string, deadlineAt: number): Promise<string> {
+    try {
+      const reading = await this.read(scope, deadlineAt);
+      if (this.store.copies !== 'enough') return await this.now(scope, deadlineAt, reading);
+      if (!('moment' in reading)) {
+        this.start(scope, reading, deadlineAt);
+        return (await this.#confirm(scope, deadlineAt))?.version ?? NEVER;
+      }
+      const base = baseOf(reading.log) ?? reading.moment;
+      if (reading.ageMs > this.store.router.failoverMs || this.#confirmed.has(base)) return reading.moment;
+      const entry = await this.#confirm(scope, deadlineAt);
+      return entry === undefined || baseOf(entry.value) === base ? reading.moment : entry.version;
     } catch (error) {
       throw explained(error);
     }
@@ -111,9 +137,16 @@ export class Clock {
 
   async #read(scope: string, deadlineAt: number, begun: Begun): Promise<ClockReading> {
     const found = await this.store.leased(clockKey(scope), deadlineAt, begun);
-    return 'bytes' in found
-      ? { moment: found.version ?? NEVER, log: found.bytes.toString('latin1') }
-      : { token: tokenOf(found) };
+    if (!('bytes' in found)) return { token: tokenOf(found) };
+    const { version = NEVER, bytes, ttlMs = 0 } = found;
+    return { moment: version, log: bytes.toString('latin1'), ageMs: CLOCK_TTL_MS - ttlMs };
+  }
+
+  async #confirm(scope: string, deadlineAt: number): Promise<ClockEntry | undefined> {
+    const entry = await this.#entry(scope, true, deadlineAt);
+    if (this.#confirmed.size >= CONFIRMED_MAX) this.#confirmed.clear();
+    if (entry !== undefined) this.#confirmed.add(baseOf(entry.value) ?? entry.version);
+    return entry;
   }
 
   /** Creates a missing clock. Undefined if this user may not. */

@@ -54,9 +54,9 @@ export class Tags {
     return reads;
   }
 
-  /** The moment for a write that is being called. `given`: the caller's own. */
-  async momentFor(scope: string, given: string | undefined, deadlineAt: number): Promise<string> {
-    const now = this.clock.now(scope, deadlineAt);
+  /** The moment for a write that is being called. `given`: the caller's own. `mustLast`: it needs a quorum. */
+  async momentFor(scope: string, given: string | undefined, deadlineAt: number, mustLast = false): Promise<string> {
+    const now = mustLast ? this.clock.lasting(scope, deadlineAt) : this.clock.now(scope, deadlineAt);
     // A moment that is ahead of the clock is from another cluster, and no invalidation here would reach it.
     if (given !== undefined) return given <= (await now) ? given : NEVER;
     this.#stamping.add(now);
