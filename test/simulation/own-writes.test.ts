@@ -30,6 +30,13 @@ async function storyWith(options: Partial<WorldOptions>, delayMs: number): Promi
   return story;
 }
 
+async function fencedStory(): Promise<Story> {
+  const story = await storyWith({ onPartition: 'fence' }, 1);
+  for (const { name } of story.world.nodes) story.world.registry.faults.unreachable.add(name);
+  await story.wait(10_000);
+  return story;
+}
+
 /** From now on the app computes for so long between any two iterations of its event loop. */
 function slowDown({ world: { schedule, applications } }: Story, iterationMs: number): void {
   const block = (): void => {
@@ -62,10 +69,9 @@ describe.for(Object.entries(WRITES))('a read behind %s', ([, write]) => {
     expect(await readBehind(story, write)).toEqual([delayMs <= 50 ? 'new' : expect.stringMatching(/^(new|DEADLINE)$/)]);
   });
 
-  it('is served while fenced nodes refuse writes', async () => {
-    using story = await storyWith({ onPartition: 'fence' }, 1);
-    for (const { name } of story.world.nodes) story.world.registry.faults.unreachable.add(name);
-    await story.wait(10_000);
+  it.for([0, 50, 100])('is served while fenced nodes refuse writes, if iterations take %i ms', async (ms) => {
+    using story = await fencedStory();
+    if (ms > 0) slowDown(story, ms);
     expect([['old'], [undefined]]).toContainEqual(await readBehind(story, write));
   });
 
@@ -85,6 +91,23 @@ it.for([150, 200, 250, 300])('a read has time after its tagged set, if iteration
   slowDown(story, ms);
   const { result } = await story.call((cache) =>
     Promise.all([cache.set(KEY, 'new', { tags: ['tag'] }), cache.get(KEY)].map((call) => call.catch(codeOf))),
+  );
+  expect(result).toEqual([undefined, 'new']);
+});
+
+it('a read has its set if the refusals have ended while the app stood still', async () => {
+  using story = await fencedStory();
+  const { schedule, applications, registry } = story.world;
+  schedule.after(500, () => {
+    for (const application of applications) application.standStill();
+    registry.faults.unreachable.clear();
+  });
+  schedule.after(17_000, () => {
+    for (const application of applications) application.goOn();
+  });
+  const options = { deadlineMs: 20_000 };
+  const { result } = await story.call((cache) =>
+    Promise.all([cache.set(KEY, 'new', options), cache.get(KEY, options)].map((call) => call.catch(codeOf))),
   );
   expect(result).toEqual([undefined, 'new']);
 });

@@ -95,7 +95,7 @@ export class RequestRouter {
   readonly #handOvers: SlowHandOvers;
   #issued = 0;
   #degraded = 0;
-  /** When a request was last refused that had been sent again before, on the steady clock. */
+  /** When a request was last refused that had been sent again before. Refusals also end while the app pauses. */
   #refusedAt = Number.NEGATIVE_INFINITY;
   /** Requests take the slow path even if all nodes are healthy. */
   readonly #checksAll: boolean;
@@ -312,7 +312,7 @@ export class RequestRouter {
 
   /** Some node keeps refusing a request: it is overloaded, has lost the registry, or takes over from a lost node. */
   get hasRefusingNode(): boolean {
-    return this.#deadlines.steady.now() - this.#refusedAt < REFUSAL_LASTS_MS;
+    return this.now - this.#refusedAt < REFUSAL_LASTS_MS;
   }
 
   /** Whether the key's leader is lost, and other copies can serve its reads. */
@@ -654,7 +654,7 @@ export class RequestRouter {
     call.tracker?.returned();
     if (kind === 'lost') call.marks |= Mark.LOST;
     // Redirects and seals belong to planned changes.
-    if (call.attempts > 0 && (kind === 'notReady' || kind === 'busy')) this.#refusedAt = this.#deadlines.steady.now();
+    if (call.attempts > 0 && (kind === 'notReady' || kind === 'busy')) this.#refusedAt = this.now;
     this.#budget.earn(this.#issued);
     this.#issued = 0;
     const { isWrite, attempts } = call;
