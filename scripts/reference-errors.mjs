@@ -6,7 +6,7 @@ import { sourcePathOf } from './reference-source.mjs';
 const INTRODUCTION = `# Error codes
 
 Every error of the client is a \`HengeError\` with one of these codes. \`retryable\` says whether the same call may
-succeed later. Check \`maybeApplied\` before you repeat a write: if it is true, the write may have taken effect.
+succeed later. Check \`maybeApplied\` before you repeat a write: only if it is true may the write have taken effect.
 [The client](../client/client.md#deadlines-and-errors) repeats some calls by itself.`;
 
 export const ERROR_TYPE = 'src/client/base/errors.ts#HengeErrorCode';

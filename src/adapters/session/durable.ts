@@ -123,7 +123,8 @@ function levelWithin(asked: AckLevel | Promise<AckLevel>, ms: number): Promise<A
 /** The error of a write of which an earlier request may have run. */
 export function afterDoubt(error: unknown): unknown {
   if (!(error instanceof HengeError) || error.maybeApplied) return error;
-  return new HengeError(error.code, error.message, { maybeApplied: true, cause: error });
+  const message = `${error.message}; an earlier request of this call may have run`;
+  return new HengeError(error.code, message, { maybeApplied: true, cause: error });
 }
 
 export function hasCode(error: unknown, code: HengeError['code']): boolean {

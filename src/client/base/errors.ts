@@ -66,8 +66,7 @@ const IS_RETRYABLE = {
  * - `UNSUPPORTED`: the node's release lacks an option of the call, which was not sent; no node within reach has
  *   channels; or a watch cannot begin, because a seed of an older release forwards to some node.
  * - `NOT_READY`: at the deadline the key's leader was still taking over, fenced, or gone, and no replicas
- *   could respond.
- *   A write did not run.
+ *   could respond. A write did not run, unless `maybeApplied` is true.
  * - `NOT_ENOUGH_REPLICAS`: too few copies acknowledged the write in time; or, if `maybeApplied` is false, too
  *   few copies were reachable for the requested level, and nothing was done.
  * - `REFUSED`: the node refused the request; the message says why.
@@ -159,6 +158,8 @@ export const closedError = (): HengeError => new HengeError('CLOSED', 'the clien
 /** The error of a step, as the error of the whole call. */
 export function reported(error: unknown, maybeApplied: boolean): unknown {
   if (!(error instanceof HengeError) || error.maybeApplied === maybeApplied) return error;
-  const { code, message, operation, node, address, key } = error;
+  const { code, operation, node, address, key } = error;
+  const message =
+    error.message + (maybeApplied && error.retryable ? '; an earlier request of this call may have run' : '');
   return new HengeError(code, message, { maybeApplied, cause: error, operation, node, address, key });
 }

@@ -85,4 +85,5 @@ test('a renewal may have been applied if the read after its lost write fails', a
   const renewed = records.renew('id', { cookie, expiresAt: Date.now() + 60_000 });
 
   await expect(renewed).rejects.toMatchObject({ code: 'UNREACHABLE', maybeApplied: true });
+  await expect(renewed).rejects.toThrow('an earlier request of this call may have run');
 });

@@ -20,4 +20,5 @@ test('a large set may have been applied if its head is stored, and the blind wri
   const committed = commit(chunks as never, {} as never, upload as never, set);
 
   await expect(committed).rejects.toMatchObject({ code: 'BUSY', maybeApplied: true });
+  await expect(committed).rejects.toThrow('an earlier request of this call may have run');
 });
