@@ -95,7 +95,7 @@ export class RequestRouter {
   readonly #handOvers: SlowHandOvers;
   #issued = 0;
   #degraded = 0;
-  /** When a request was last refused that had been sent again before. Refusals also end while the app pauses. */
+  /** When a retry was last refused. This is real time, because a node may recover while the app is paused. */
   #refusedAt = Number.NEGATIVE_INFINITY;
   /** Requests take the slow path even if all nodes are healthy. */
   readonly #checksAll: boolean;
