@@ -9,9 +9,8 @@
 import { Status, type Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { Level, type Write } from '../requests/cluster.js';
-import type { Clock } from './environment.js';
 import type { LockHolder, LockSettings } from './options.js';
-import { readText, type Store } from './store.js';
+import { type LockParts, readText } from './store.js';
 
 /**
  * The share of the time to live that a holder counts on. A store's clock runs up to a tenth fast while it follows its
@@ -41,14 +40,6 @@ export type Attempt = Grant | 'held' | 'undecided';
 /** `released`: and nobody queues. `awaited`: it is released, and somebody may queue. `lost`: the key was not ours. */
 export type Release = 'released' | 'awaited' | 'lost';
 
-/** What all acquisitions of a client share. */
-export interface AcquisitionParts {
-  readonly store: Store;
-  readonly leaseClock: Clock;
-  /** The fields `client`, `host` and `pid` of a record, as JSON without braces. */
-  readonly ownerJson: string;
-}
-
 export class Acquisition {
   /** The key may have this acquisition's value. */
   mayHold = false;
@@ -60,7 +51,7 @@ export class Acquisition {
   #sentAt = 0;
 
   constructor(
-    private readonly parts: AcquisitionParts,
+    private readonly parts: LockParts,
     readonly key: string,
     private readonly id: string,
     readonly settings: LockSettings,
@@ -68,7 +59,7 @@ export class Acquisition {
 
   /** A write to a node that is in doubt may have an unknown outcome, so a caller begins with a read there. */
   get mayTakeIfFree(): boolean {
-    const { view } = this.parts.store.cluster;
+    const { view } = this.parts.cluster;
     return view.topology !== undefined && !view.is('inDoubt', this.key);
   }
 
@@ -90,14 +81,14 @@ export class Acquisition {
 
   /** As `take`, but only if a write with an unknown outcome has taken the lock. */
   async reclaim(): Promise<Grant | number> {
-    const found = await readText(this.parts.store, this.key);
+    const found = await readText(this.parts, this.key);
     if (found === undefined || !this.#isOwn(found.value)) return found?.ttlMs ?? 0;
     return (await this.#write(found.version)) ?? 0;
   }
 
   /** Resolves to the milliseconds until the lock expires, whoever has it; to undefined if it is free. */
   async peek(): Promise<number | undefined> {
-    return (await readText(this.parts.store, this.key))?.ttlMs;
+    return (await readText(this.parts, this.key))?.ttlMs;
   }
 
   /** Resolves to undefined if the lock is gone, or another's. */
@@ -118,8 +109,8 @@ export class Acquisition {
 
   /** Writes the key if it has this version; without one, if it is absent. */
   async #write(version: Version | undefined, token?: Version): Promise<Grant | undefined> {
-    const { store, leaseClock } = this.parts;
-    if (store.cluster.view.topology === undefined) await store.cluster.refresh(store.deadlineMs);
+    const { cluster, deadlineMs, leaseClock } = this.parts;
+    if (cluster.view.topology === undefined) await cluster.refresh(deadlineMs);
     // TLS takes one write in each iteration of the event loop, so a renewal may leave a whole pause later.
     const onRenewal = (): void => {
       this.#sentAt = leaseClock.now();
@@ -130,19 +121,19 @@ export class Acquisition {
   }
 
   #send<K extends 'lock' | 'set'>(kind: K, token?: Version, condition?: Write['if'], onRenewal?: () => void) {
-    const { store, leaseClock, ownerJson } = this.parts;
+    const { cluster, leaseClock, ownerJson } = this.parts;
     const ttlMs = Math.max(this.ttlMs, this.settings.ttlMs);
     this.ttlMs = ttlMs;
     this.#sentAt = leaseClock.now();
     const value = `{"id":"${this.id}",${ownerJson}${token === undefined ? '' : `,"token":"${token}"`}}`;
-    const deadlineMs = Math.min(store.deadlineMs, Math.ceil(ttlMs * WRITE_SHARE));
+    const deadlineMs = Math.min(this.parts.deadlineMs, Math.ceil(ttlMs * WRITE_SHARE));
     const how = { deadlineMs, level: Level.QUORUM, mustLast: true, if: condition, onRenewal };
-    return store.cluster.write(this.key, { kind, value, ttlMs, isProtected: true }, how);
+    return cluster.write(this.key, { kind, value, ttlMs, isProtected: true }, how);
   }
 
   /** Deletes the key if it has the version of the last write. Resolves to the length of its queue. */
   #unlock(): Promise<number | undefined> {
-    const { cluster, deadlineMs } = this.parts.store;
+    const { cluster, deadlineMs } = this.parts;
     const how = { deadlineMs, level: Level.QUORUM, mustLast: true, if: { version: this.#version as Version } };
     return cluster.write(this.key, { kind: 'unlock' }, how);
   }
@@ -171,7 +162,7 @@ export class Acquisition {
 
   /** Whether the key is ours. If so, its version is known again. */
   async #findOut(): Promise<boolean> {
-    const found = await readText(this.parts.store, this.key, Level.QUORUM);
+    const found = await readText(this.parts, this.key, Level.QUORUM);
     if (found === undefined || !this.#isOwn(found.value)) return false;
     this.#version = found.version;
     return true;

@@ -13,7 +13,7 @@ import { backgroundOf } from '../base/background.js';
 import type { CallDefaults } from '../base/call-options.js';
 import { closedError, HengeError, wrongArgument } from '../base/errors.js';
 import { type Cluster, Level } from '../requests/cluster.js';
-import { Acquisition, type AcquisitionParts, type Attempt, type Grant, recordOf } from './acquisition.js';
+import { Acquisition, type Attempt, type Grant, recordOf } from './acquisition.js';
 import { LockEntries, type LockEntry } from './entries.js';
 import { type LockEnvironment, realEnvironment } from './environment.js';
 import { type LeaseParts, LockLease } from './lease.js';
@@ -21,7 +21,7 @@ import { type HeldLock, type Lock, type LockHolder, type LockOptions, LockSettin
 import { Pace } from './pace.js';
 import { Queue } from './queue.js';
 import { Releases } from './releases.js';
-import { lockKeyOf, readText, type Store } from './store.js';
+import { type LockParts, lockKeyOf, readText } from './store.js';
 import { Tokens } from './tokens.js';
 import { type Caller, WaitList } from './wait-list.js';
 import { Wakeups } from './wakeups.js';
@@ -41,7 +41,8 @@ export interface LockCounts {
 }
 
 /** The parts that need the client's environment. They are made for its first lock. */
-interface Parts extends LockEnvironment, AcquisitionParts, LeaseParts {
+interface Parts extends LockParts, LeaseParts {
+  readonly wakeups: Wakeups;
   readonly releases: Releases;
 }
 
@@ -49,15 +50,12 @@ interface Parts extends LockEnvironment, AcquisitionParts, LeaseParts {
 const CLOSED_POLL_MS = 100;
 
 export class Locks {
-  readonly #store: Store;
-  readonly #wakeups: Wakeups;
   readonly #pace: Pace;
   readonly #tokens = new Tokens();
   readonly #entries = new LockEntries();
   #listCount = 0;
   readonly #counts = { acquired: 0, lost: 0, timeouts: 0 };
   #madeParts: Parts | undefined;
-  #ids = 0;
   #isClosed = false;
 
   constructor(
@@ -65,8 +63,6 @@ export class Locks {
     private readonly settings: Pick<CallDefaults, 'deadlineMs' | 'waitUntil'> & { readonly name: string },
     private readonly world: { readonly random: () => number; readonly lockEnvironment?: LockEnvironment },
   ) {
-    this.#store = { cluster, deadlineMs: settings.deadlineMs };
-    this.#wakeups = new Wakeups(cluster, () => this.#parts.clientId);
     this.#pace = new Pace(() => this.#listCount, world.random);
   }
 
@@ -97,10 +93,10 @@ export class Locks {
 
   async holder(name: string): Promise<LockHolder | undefined> {
     const key = lockKeyOf(name);
-    const [led, waiting] = await Promise.all([readText(this.#store, key), this.#queueOf(key).count()]);
+    const [led, waiting] = await Promise.all([readText(this.#parts, key), new Queue(this.#parts, key).count()]);
     // A stand-in does not know of a lock whose copies are away.
     const mayBeAway = led === undefined && this.cluster.view.is('mayLackMajority');
-    const found = mayBeAway ? await readText(this.#store, key, Level.QUORUM) : led;
+    const found = mayBeAway ? await readText(this.#parts, key, Level.QUORUM) : led;
     if (found === undefined) return undefined;
     const { token = found.version, client, host, pid } = recordOf(found.value);
     return { token, client, host, pid, ttlMs: found.ttlMs, waiting };
@@ -124,7 +120,7 @@ export class Locks {
     for (const entry of [...this.#entries.values()])
       (entry.trying === undefined ? entry.list : this.#listOf(entry.trying.name, entry))?.failAll(error);
     this.#madeParts?.releases.close();
-    this.#wakeups.close();
+    this.#madeParts?.wakeups.close();
     for (const lease of this.#leases) {
       lease.interrupt(error);
       if (lease.hasCallback) continue;
@@ -179,7 +175,7 @@ export class Locks {
     if (signal?.aborted) throw abortError(signal);
     if (signal instanceof EventTarget) setMaxListeners(0, signal);
     const key = lockKeyOf(name);
-    const acquisition = new Acquisition(this.#parts, key, this.#newId(), settings);
+    const acquisition = new Acquisition(this.#parts, key, this.#parts.newId(), settings);
     const beganAt = this.#parts.clock.now();
     return new Promise((resolve, reject) => {
       const caller: Caller = { name, hasCallback, beganAt, acquisition, attempt: undefined, resolve, reject };
@@ -229,17 +225,14 @@ export class Locks {
   #newList(name: string, entry: LockEntry): WaitList {
     const { key } = entry;
     this.#listCount++;
-    const { clock, clientId, releases } = this.#parts;
-    const queue = this.#queueOf(key);
+    const { clock, cluster, wakeups, releases } = this.#parts;
+    const queue = new Queue(this.#parts, key);
     return new WaitList({
       clock,
+      cluster,
       queue,
       pace: this.#pace,
-      wakeups: this.#wakeups,
-      wakeupKey: queue.wakeupKeyOf(clientId),
-      newTicket: () => this.#newId(),
-      isInDoubt: () => this.cluster.view.is('inDoubt', key),
-      isCutOff: () => this.cluster.view.is('cutOff'),
+      wakeups,
       release: (acquisition) => void releases.release(acquisition),
       granted: (caller, grant) => this.#grant(entry, caller, grant),
       leave: (wasServed) => releases.leave(key, queue, wasServed),
@@ -258,32 +251,20 @@ export class Locks {
   }
 
   #makeParts(environment: LockEnvironment): Parts {
-    const { clock, clientId, host, pid } = environment;
-    const store = this.#store;
-    const releases = new Releases({
-      store,
-      clock,
-      clientId,
-      entries: this.#entries,
-      queueOf: (key) => this.#queueOf(key),
-    });
+    const { clientId, host, pid } = environment;
+    const { name, deadlineMs } = this.settings;
+    const ownerJson = JSON.stringify({ client: name, host, pid }).slice(1, -1);
+    let ids = 0;
+    const parts = { ...environment, cluster: this.cluster, deadlineMs, ownerJson, newId: () => `${clientId}.${ids++}` };
+    const releases = new Releases(parts, this.#entries);
     return {
-      ...environment,
-      store,
+      ...parts,
       releases,
-      ownerJson: JSON.stringify({ client: this.settings.name, host, pid }).slice(1, -1),
+      wakeups: new Wakeups(parts),
       release: (acquisition) => releases.release(acquisition),
       ended: (lease, key) => this.#endLease(lease, key),
       lost: () => this.#counts.lost++,
     };
-  }
-
-  #newId(): string {
-    return `${this.#parts.clientId}.${this.#ids++}`;
-  }
-
-  #queueOf(key: string): Queue {
-    return new Queue(this.#store, key, this.#parts.clientId);
   }
 
   #timeout(name: string, { leases }: LockEntry, waitMs: number): HengeError {

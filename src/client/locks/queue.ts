@@ -15,7 +15,7 @@
 
 import type { Change, Write } from '../requests/cluster.js';
 import { LOOK_MS } from './pace.js';
-import { QUEUE_SUFFIX, readText, type Store } from './store.js';
+import { type LockParts, QUEUE_SUFFIX, readText } from './store.js';
 
 /** A waiter that is later than this for its look loses its place. */
 const LATE_MS_MAX = 1_200;
@@ -45,6 +45,8 @@ const ticketsOf = (text: string | undefined): string[] => (text ?? '').split(' '
 export class Queue {
   /** The nearest waiter before this one was asleep at the last look. */
   isBehindSleeper = false;
+  /** This client's wake-up key. */
+  readonly wakeupKey: string;
   readonly #key: string;
   /** Defined while this client waits in the queue. */
   #ticket: string | undefined;
@@ -56,23 +58,19 @@ export class Queue {
   #sleepMs = 0;
 
   constructor(
-    private readonly store: Store,
+    private readonly parts: LockParts,
     private readonly lockKey: string,
-    private readonly clientId: string,
   ) {
     this.#key = lockKey + QUEUE_SUFFIX;
+    this.wakeupKey = this.#wakeupKeyOf(parts.clientId);
   }
 
   get isJoined(): boolean {
     return this.#ticket !== undefined;
   }
 
-  wakeupKeyOf(client: string): string {
-    return `${this.lockKey}:bell:${client}`;
-  }
-
   /** The place comes first, or others would take the ticket for dead. After a failure, `look` completes the job. */
-  async join(ticket: string): Promise<void> {
+  async join(ticket = this.parts.newId()): Promise<void> {
     this.#ticket = ticket;
     this.#ahead = [];
     await this.#renewPlace(ticket);
@@ -86,13 +84,13 @@ export class Queue {
   async look(pauseMs: number): Promise<number> {
     this.#sleepMs = pauseMs - LOOK_MS;
     const ticket = this.#ticket;
-    const [, queue] = await Promise.all([ticket && this.#renewPlace(ticket), readText(this.store, this.#key)]);
+    const [, queue] = await Promise.all([ticket && this.#renewPlace(ticket), readText(this.parts, this.#key)]);
     const tickets = ticketsOf(queue?.value);
     const at = ticket === undefined ? -1 : tickets.indexOf(ticket);
     if (ticket !== undefined && at === -1) await this.join(ticket);
     this.#ahead = at === -1 ? tickets : tickets.slice(0, at);
     this.#isUntidy = queue !== undefined && queue.ttlMs < QUEUE_TTL_MS - TIDY_AFTER_MS;
-    const others = this.#ahead.filter((other) => clientOf(other) !== this.clientId);
+    const others = this.#ahead.filter((other) => clientOf(other) !== this.parts.clientId);
     const [nearest] = await this.#firstLiving(others.toReversed());
     this.#isAheadDead = nearest === undefined;
     this.isBehindSleeper = nearest?.isAsleep === true;
@@ -112,7 +110,7 @@ export class Queue {
   }
 
   wake(client: string): Promise<unknown> {
-    return this.#write(this.wakeupKeyOf(client), { kind: 'delete' });
+    return this.#write(this.#wakeupKeyOf(client), { kind: 'delete' });
   }
 
   /** For the first waiter and for sleepers. */
@@ -131,7 +129,7 @@ export class Queue {
     const dead = wasServed ? [...(this.#isAheadDead ? this.#ahead : []), ...own] : [];
     this.#ticket = undefined;
     this.#ahead = [];
-    const left = own.length > 0 && this.#write(this.#placeOf(this.clientId), { kind: 'delete' });
+    const left = own.length > 0 && this.#write(this.#placeOf(this.parts.clientId), { kind: 'delete' });
     await Promise.all([left, this.#remove(dead)]);
   }
 
@@ -146,7 +144,11 @@ export class Queue {
   }
 
   #write(key: string, change: Change, condition?: Write['if']): Promise<unknown> {
-    return this.store.cluster.write(key, change, { deadlineMs: this.store.deadlineMs, if: condition });
+    return this.parts.cluster.write(key, change, { deadlineMs: this.parts.deadlineMs, if: condition });
+  }
+
+  #wakeupKeyOf(client: string): string {
+    return `${this.lockKey}:bell:${client}`;
   }
 
   #placeOf(client: string): string {
@@ -155,11 +157,11 @@ export class Queue {
 
   #renewPlace(ticket: string): Promise<unknown> {
     const ttlMs = PLACE_TTL_MS + Math.ceil(this.#sleepMs * (1 + LATE_SHARE));
-    return this.#write(this.#placeOf(this.clientId), { kind: 'set', value: ticket, ttlMs, isProtected: true });
+    return this.#write(this.#placeOf(this.parts.clientId), { kind: 'set', value: ticket, ttlMs, isProtected: true });
   }
 
   async #tickets(): Promise<string[]> {
-    return ticketsOf((await readText(this.store, this.#key))?.value);
+    return ticketsOf((await readText(this.parts, this.#key))?.value);
   }
 
   async #firstLiving(tickets: readonly string[], wanted = 1): Promise<Living[]> {
@@ -174,7 +176,7 @@ export class Queue {
     const living: Living[] = [];
     for (let at = 0; at < tickets.length; at += BATCH_MAX) {
       const batch = tickets.slice(at, at + BATCH_MAX);
-      const places = await Promise.all(batch.map((ticket) => readText(this.store, this.#placeOf(clientOf(ticket)))));
+      const places = await Promise.all(batch.map((ticket) => readText(this.parts, this.#placeOf(clientOf(ticket)))));
       for (const [index, ticket] of batch.entries()) {
         const place = places[index];
         if (place?.value === ticket) living.push({ ticket, isAsleep: place.ttlMs > PLACE_TTL_MS });
@@ -186,7 +188,7 @@ export class Queue {
   async #remove(tickets: readonly string[]): Promise<void> {
     const dead = new Set(tickets);
     for (let tries = 0; dead.size > 0 && tries < REMOVE_TRIES_MAX; tries++) {
-      const queue = await readText(this.store, this.#key);
+      const queue = await readText(this.parts, this.#key);
       if (queue === undefined) return;
       const rest = ticketsOf(queue.value).filter((ticket) => !dead.has(ticket));
       const value = rest.map((ticket) => `${ticket} `).join('');

@@ -5,30 +5,24 @@
 
 import type { Acquisition } from './acquisition.js';
 import type { LockEntries, LockEntry } from './entries.js';
-import type { Clock } from './environment.js';
-import type { Queue } from './queue.js';
-import { readText, type Store } from './store.js';
+import { Queue } from './queue.js';
+import { type LockParts, readText } from './store.js';
 
 const RETRY_MS = 100;
-
-export interface ReleasesParts {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly clientId: string;
-  readonly entries: LockEntries;
-  queueOf(key: string): Queue;
-}
 
 export class Releases {
   /** Cancel the timers of releases that will be tried again. Each maps to its lock's key. */
   readonly #retries = new Map<() => void, string>();
   #isClosed = false;
 
-  constructor(private readonly parts: ReleasesParts) {}
+  constructor(
+    private readonly parts: LockParts,
+    private readonly entries: LockEntries,
+  ) {}
 
   /** Whether anything is left to do for this lock. */
   isOpen(key: string): boolean {
-    return (this.parts.entries.get(key)?.tasks ?? 0) > 0 || [...this.#retries.values()].includes(key);
+    return (this.entries.get(key)?.tasks ?? 0) > 0 || [...this.#retries.values()].includes(key);
   }
 
   /**
@@ -78,15 +72,14 @@ export class Releases {
   /** A release may have chosen this client a moment ago. If the lock is held, its release will not. */
   async #stepAside(key: string, queue: Queue): Promise<void> {
     await queue.leave(false);
-    if ((await readText(this.parts.store, key)) === undefined) await this.#wakeNext(key);
+    if ((await readText(this.parts, key)) === undefined) await this.#wakeNext(key);
   }
 
   /** Only after the lock is free: whoever joins the queue later finds it so. */
   async #wakeNext(key: string): Promise<void> {
-    const { parts } = this;
-    const queue = parts.queueOf(key);
+    const queue = new Queue(this.parts, key);
     const wake = (client: string): unknown =>
-      client === parts.clientId ? parts.entries.get(key)?.list?.wake() : queue.wake(client);
+      client === this.parts.clientId ? this.entries.get(key)?.list?.wake() : queue.wake(client);
     await Promise.all((await queue.next()).map(wake));
   }
 
@@ -97,13 +90,13 @@ export class Releases {
   }
 
   #beginTask(key: string): LockEntry {
-    const entry = this.parts.entries.of(key);
+    const entry = this.entries.of(key);
     entry.tasks++;
     return entry;
   }
 
   #endTask(entry: LockEntry): void {
     entry.tasks--;
-    this.parts.entries.tidy(entry);
+    this.entries.tidy(entry);
   }
 }

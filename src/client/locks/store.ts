@@ -3,6 +3,7 @@
 import { slotOf } from '../../ring/index.js';
 import { LOCK_MARK } from '../base/reserved.js';
 import { type Cluster, type Entry, Level, ResultKind } from '../requests/cluster.js';
+import type { LockEnvironment } from './environment.js';
 
 export { LOCK_MARK };
 
@@ -12,13 +13,18 @@ export const QUEUE_SUFFIX = ':queue';
 /** The key that says who holds the lock. The lock's other keys begin with it, so its hash tag puts all in one slot. */
 export const lockKeyOf = (name: string): string => `${name}${LOCK_MARK}${slotOf(name)}}`;
 
-/** The cluster, and the deadline of each request to it. */
-export interface Store {
+/** What all locks of a client share. */
+export interface LockParts extends LockEnvironment {
   readonly cluster: Cluster;
+  /** The deadline of each request. */
   readonly deadlineMs: number;
+  /** The fields `client`, `host` and `pid` of a record, as JSON without braces. */
+  readonly ownerJson: string;
+  /** Names an acquisition or a ticket, uniquely among all clients. */
+  newId(): string;
 }
 
-export function readText({ cluster, deadlineMs }: Store, key: string, level: number = Level.LEADER) {
+export function readText({ cluster, deadlineMs }: LockParts, key: string, level: number = Level.LEADER) {
   const how = { as: ResultKind.ENTRY, deadlineMs, level, mustLast: level === Level.QUORUM };
   return cluster.read(key, how) as Promise<Entry<string> | undefined>;
 }

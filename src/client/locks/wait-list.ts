@@ -9,22 +9,16 @@ import { afterReading } from '../base/clock.js';
 import { SWEEP_MS } from '../base/deadlines.js';
 import { HengeError } from '../base/errors.js';
 import type { Acquisition, Attempt, Grant } from './acquisition.js';
-import type { Clock } from './environment.js';
 import type { LockLease } from './lease.js';
 import { LOOK_MS, type Pace } from './pace.js';
 import type { Queue } from './queue.js';
+import type { LockParts } from './store.js';
 import type { Wakeups } from './wakeups.js';
 
-export interface WaitListParts {
-  readonly clock: Clock;
+export interface WaitListParts extends Pick<LockParts, 'clock' | 'cluster'> {
   readonly pace: Pace;
   readonly wakeups: Wakeups;
-  readonly wakeupKey: string;
   readonly queue: Queue;
-  newTicket(): string;
-  isCutOff(): boolean;
-  /** The lock's node is known to be down or silent. */
-  isInDoubt(): boolean;
   /** Frees the key if the acquisition has it, and wakes the next waiter. */
   release(acquisition: Acquisition): void;
   granted(caller: Caller, grant: Grant): void;
@@ -103,7 +97,8 @@ export class WaitList {
         if (waiter === this.#trying) afterReading(() => this.#giveUp(waiter));
         else this.#giveUp(waiter);
       } else if (settings.waitMs > 0) {
-        if (this.parts.isInDoubt()) this.#fail(waiter, this.#error ?? noResponseError(settings.waitMs));
+        const isInDoubt = this.parts.cluster.view.is('inDoubt', caller.acquisition.key);
+        if (isInDoubt) this.#fail(waiter, this.#error ?? noResponseError(settings.waitMs));
         else cancel = this.parts.clock.after(SWEEP_MS, endWait);
       }
     };
@@ -140,15 +135,15 @@ export class WaitList {
       }
       if (pauseMs > 0 && !this.#isWoken && this.#waiters.size > 0) await this.#pause(pauseMs);
     }
-    const { wakeups, wakeupKey, queue } = this.parts;
-    wakeups.ignore(wakeupKey);
+    const { wakeups, queue } = this.parts;
+    wakeups.ignore(queue.wakeupKey);
     if (queue.isJoined) this.parts.leave(false);
     this.parts.ended();
   }
 
   /** Takes the lock if it is this list's turn, and else keeps its place. Resolves to the pause before the next one. */
   async #attempt(waiter: Waiter): Promise<number> {
-    const { queue, wakeups, wakeupKey, pace } = this.parts;
+    const { queue, wakeups, pace } = this.parts;
     const first = this.#hasTried ? undefined : this.#firstAttemptOf(waiter);
     if (first !== undefined && (await this.#write(waiter, first.catch(undecidedIfLost))) !== 'undecided')
       return this.#joinIfWaiting(waiter);
@@ -163,7 +158,7 @@ export class WaitList {
     if (dueInMs === undefined) return 0;
     if (!queue.isJoined) return this.#joinIfWaiting(waiter);
     if (ahead === 0 || maySleep) await queue.tidy();
-    return Math.min(wakeups.listen(wakeupKey, this.wake) ? lookMs : pace.pollMs(ahead), lookMs, dueInMs + 1);
+    return Math.min(wakeups.listen(queue.wakeupKey, this.wake) ? lookMs : pace.pollMs(ahead), lookMs, dueInMs + 1);
   }
 
   #firstAttemptOf({ attempt, acquisition }: Waiter): Promise<Attempt> | undefined {
@@ -199,9 +194,9 @@ export class WaitList {
   }
 
   async #join(): Promise<number> {
-    await this.parts.queue.join(this.parts.newTicket());
+    await this.parts.queue.join();
     // A release from now on is either heard, or seen by the next attempt, or followed by the watch's first gap.
-    this.parts.wakeups.listen(this.parts.wakeupKey, this.wake);
+    this.parts.wakeups.listen(this.parts.queue.wakeupKey, this.wake);
     return 0;
   }
 
@@ -238,7 +233,7 @@ export class WaitList {
     }
     // Whatever a write may have taken is given back.
     this.#error = error.maybeApplied ? new HengeError(error.code, error.message, { cause: error }) : error;
-    if (error.code === 'PROTECTED_FULL' || this.parts.isCutOff()) {
+    if (error.code === 'PROTECTED_FULL' || this.parts.cluster.view.is('cutOff')) {
       for (const waiter of untried) this.#fail(waiter, this.#error);
     }
     return this.parts.pace.retryMs();

@@ -8,7 +8,8 @@
 
 import { crc16 } from '../../ring/index.js';
 import { reservedKey } from '../base/reserved.js';
-import type { Cluster, Watcher } from '../requests/cluster.js';
+import type { Watcher } from '../requests/cluster.js';
+import type { LockParts } from './store.js';
 
 /** Half of what a node lets a client watch. */
 const KEYS_MAX = 32;
@@ -100,10 +101,7 @@ export class Wakeups {
   #stopWaking: (() => void) | undefined;
   #stopSweeping: (() => void) | undefined;
 
-  constructor(
-    private readonly cluster: Cluster,
-    private readonly clientId: () => string,
-  ) {}
+  constructor(private readonly parts: LockParts) {}
 
   /** Listens, and returns whether a wake-up would arrive now. May be called again. */
   listen(key: string, wake: Wake): boolean {
@@ -113,8 +111,8 @@ export class Wakeups {
       watch.wake = wake;
       return watch.isLive;
     }
-    this.#shared ??= this.#start(new SharedWatch(reservedKey('', `bell:${this.clientId()}:`)));
-    this.#stopWaking ??= this.cluster.clock.every(BATCH_MS, () => this.#shared?.wakeBatch());
+    this.#shared ??= this.#start(new SharedWatch(reservedKey('', `bell:${this.parts.clientId}:`)));
+    this.#stopWaking ??= this.parts.cluster.clock.every(BATCH_MS, () => this.#shared?.wakeBatch());
     this.#shared.add(key, wake);
     return this.#shared.isLive;
   }
@@ -140,8 +138,8 @@ export class Wakeups {
   }
 
   #start<T extends KeyWatch>(watch: T): T {
-    this.#stopSweeping ??= this.cluster.clock.every(SWEEP_MS, () => this.#sweep());
-    watch.stop = this.cluster.watch(watch);
+    this.#stopSweeping ??= this.parts.cluster.clock.every(SWEEP_MS, () => this.#sweep());
+    watch.stop = this.parts.cluster.watch(watch);
     return watch;
   }
 
