@@ -15,9 +15,9 @@ export type Ttl = number | string;
 const DEADLINE_MS_MAX = 86_400_000;
 /** A time to live that is a number in all but type, as from an environment variable. */
 const NUMBER_PATTERN = /^\s*(\d+|Infinity)\s*$/;
-/** An app names the same few durations in every call. */
+/** An app names the same few durations in every call. Computed ones must not fill the memory. */
 const PARSED = new Map<string, number>();
-const PARSED_MAX = 64;
+const PARSED_MAX = 100;
 
 /** Whole milliseconds, or 0 for "never expires", as in the protocol. @throws HengeError INVALID_ARGUMENT */
 export function parseTtl(ttl: Ttl, name = 'ttl'): number {
@@ -30,17 +30,24 @@ export function parseTtl(ttl: Ttl, name = 'ttl'): number {
 
 /** Whole milliseconds. 0 is no time, and Infinity is no limit. @throws HengeError INVALID_ARGUMENT */
 export function parseDuration(duration: Ttl, name: string): number {
-  const milliseconds = typeof duration === 'number' ? duration : (PARSED.get(duration) ?? parseText(duration));
+  const milliseconds = typeof duration === 'object' ? millisecondsOf(String(duration)) : durationMsOf(duration);
   if (milliseconds > 0 && milliseconds <= Limit.TTL_MS_MAX) return Math.ceil(milliseconds);
   if (milliseconds === 0) return 0;
   if (milliseconds === Number.POSITIVE_INFINITY) return milliseconds;
   throw wrongDuration(duration, name);
 }
 
-function parseText(text: unknown): number {
-  if (typeof text !== 'string') return millisecondsOf(String(text));
+/** Milliseconds of a number or a text, unchecked; NaN if it is no duration. Hot path: each text is parsed once. */
+export function durationMsOf(duration: unknown): number {
+  if (typeof duration === 'number') return duration;
+  if (typeof duration !== 'string') return Number.NaN;
+  return PARSED.get(duration) ?? parseText(duration);
+}
+
+function parseText(text: string): number {
   const milliseconds = NUMBER_PATTERN.test(text) ? Number(text) : millisecondsOf(text);
-  if (PARSED.size < PARSED_MAX && milliseconds >= 0) PARSED.set(text, milliseconds);
+  if (PARSED.size >= PARSED_MAX) PARSED.clear();
+  if (milliseconds >= 0) PARSED.set(text, milliseconds);
   return milliseconds;
 }
 

@@ -218,15 +218,15 @@ const explainEndlessProtection = (): string =>
 
 /** How long after its `ttl` a stale value is returned during a refresh. */
 export const revalidateMsOf = ({ staleWhileRevalidate }: GetOrSetManyOptions): number =>
-  staleWhileRevalidate == null ? 0 : durationMsOf(staleWhileRevalidate, 'staleWhileRevalidate');
+  staleWhileRevalidate == null ? 0 : parseDuration(staleWhileRevalidate, 'staleWhileRevalidate');
 
 /** How long after its `ttl` a stale value is returned if the loader fails. */
 export const fallbackMsOf = ({ staleIfError }: GetOrSetManyOptions): number =>
-  staleIfError == null ? 0 : durationMsOf(staleIfError, 'staleIfError');
+  staleIfError == null ? 0 : parseDuration(staleIfError, 'staleIfError');
 
 /** How long a caller with such a value waits for the loader. */
 export function slowMsOf({ staleIfSlow = Infinity }: GetOrSetManyOptions): number {
-  const ms = durationMsOf(staleIfSlow, 'staleIfSlow');
+  const ms = parseDuration(staleIfSlow, 'staleIfSlow');
   return ms === Infinity ? ms : parseDeadline(ms, 'staleIfSlow', 0);
 }
 
@@ -252,22 +252,5 @@ export function ttlMsOf({ options: { ttl }, entry, ttlMsDefault }: Task, value: 
   return (typeof own === 'number' ? own : parseDuration(own, 'ttl')) <= 0 ? undefined : parseTtl(own);
 }
 
-function fixedTtlMsOf(ttl: Ttl | undefined, ttlMsDefault: number): number {
-  if (ttl === undefined) return ttlMsDefault;
-  return parseTtl(durationMsOf(ttl, 'ttl') || ttl);
-}
-
-/** An app has few durations in its source. Computed ones must not fill the memory. */
-const PARSED_MAX = 100;
-const parsed = new Map<string, number>();
-
-/** Like parseDuration, but parses each text once: every hit checks its durations. */
-function durationMsOf(duration: Ttl, name: string): number {
-  if (typeof duration !== 'string') return parseDuration(duration, name);
-  const known = parsed.get(duration);
-  if (known !== undefined) return known;
-  const ms = parseDuration(duration, name);
-  if (parsed.size >= PARSED_MAX) parsed.clear();
-  parsed.set(duration, ms);
-  return ms;
-}
+const fixedTtlMsOf = (ttl: Ttl | undefined, ttlMsDefault: number): number =>
+  ttl === undefined ? ttlMsDefault : parseTtl(ttl);

@@ -3,10 +3,9 @@
 import type { Version } from '../../protocol/index.js';
 import { checkOptions, shown } from '../base/arguments.js';
 import type { WaitUntil } from '../base/background.js';
-import { millisecondsOf } from '../base/duration.js';
 import { wrongArgument } from '../base/errors.js';
 import { isReserved } from '../base/reserved.js';
-import type { Ttl } from '../base/times.js';
+import { durationMsOf, type Ttl } from '../base/times.js';
 
 /** Options of `withLock` and `lock`. */
 export interface LockOptions {
@@ -98,20 +97,15 @@ export class LockSettings {
 }
 
 function parseLockTtl(ttl: unknown): number {
-  const ms = durationOf(ttl);
+  const ms = durationMsOf(ttl);
   if (ms >= TTL_MS_MIN && ms <= DAY_MS) return Math.ceil(ms);
   throw wrongArgument(`a lock's ttl must be from ${TTL_MS_MIN} ms to a day, like 15000 or '15s'; not ${shown(ttl)}`);
 }
 
 function parseWait(wait: unknown): number {
-  const ms = durationOf(wait);
+  const ms = durationMsOf(wait);
   if (ms >= 0 && (ms <= DAY_MS || ms === Number.POSITIVE_INFINITY)) return Math.ceil(ms);
   throw wrongArgument(`wait must be from 0 to a day, like 30000 or '30s', or Infinity; not ${shown(wait)}`);
-}
-
-function durationOf(given: unknown): number {
-  if (typeof given !== 'string') return typeof given === 'number' ? given : Number.NaN;
-  return /^\s*(\d+|Infinity)\s*$/.test(given) ? Number(given) : millisecondsOf(given);
 }
 
 /** The name behind its namespace's prefix. @throws HengeError INVALID_ARGUMENT */
