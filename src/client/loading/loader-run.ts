@@ -59,7 +59,7 @@ function runWithPermit(runner: Runner): Promise<unknown> {
     };
     const cancelLimit = limitAppTime(() => {
       const message = `the loader did not end within ${loadDeadlineMs} ms`;
-      const error = new HengeError('LOAD_DEADLINE', message, { key: load.key });
+      const error = new HengeError('LOAD_DEADLINE', message, { key: load.task.key });
       runner.abort(error);
       const onEnd = load.permits.countOverdue(loadDeadlineMs);
       end(true, error);
@@ -68,21 +68,14 @@ function runWithPermit(runner: Runner): Promise<unknown> {
     load.endIfAborted = () => {
       if (runner.isAborted) end(true, runner.signal.reason);
     };
-    load.enter(call, { runner, end });
+    const fail = (error: unknown): void => end(true, error);
+    // A query builder runs when its `then` is called, so that happens in the load's async context too.
+    load.enter(() => {
+      try {
+        Promise.resolve(runner.callLoader()).then((value) => end(false, value), fail);
+      } catch (error) {
+        fail(error);
+      }
+    });
   });
-}
-
-interface LoaderCall {
-  readonly runner: Runner;
-  end(hasFailed: boolean, result: unknown): void;
-}
-
-/** A query builder runs when its `then` is called, so that happens in the load's async context too. */
-function call({ runner, end }: LoaderCall): void {
-  const fail = (error: unknown): void => end(true, error);
-  try {
-    Promise.resolve(runner.callLoader()).then((value) => end(false, value), fail);
-  } catch (error) {
-    fail(error);
-  }
 }

@@ -11,7 +11,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
-import type { Key } from '../base/key.js';
 import type { Permits } from './permits.js';
 import { type LoadCall, Ticket } from './ticket.js';
 import { TransientMap } from './transient-map.js';
@@ -34,16 +33,11 @@ export class Load extends Ticket {
   #isNeededBelow = false;
   #neededBelowCount = 0;
   declare readonly permits: Permits;
-  readonly key: Key;
-  readonly id: string;
 
   constructor(permits: Permits, task: LoadCall, isBackground: boolean) {
     super(permits, task, isBackground);
-    const { key, id } = task;
-    this.key = key;
-    this.id = id;
-    const others = open.get(id);
-    if (others === undefined) open.set(id, [this]);
+    const others = open.get(task.id);
+    if (others === undefined) open.set(task.id, [this]);
     else others.push(this);
   }
 
@@ -54,20 +48,20 @@ export class Load extends Ticket {
   }
 
   /** Calls the loader, which has its permit. Calls of getOrSet that it makes while it runs are nested in this load. */
-  enter<Given, T>(loader: (given: Given) => T, given: Given): T {
-    return context.run(this, loader, given);
+  enter(loader: () => void): void {
+    context.run(this, loader);
   }
 
   end(): void {
-    const loads = open.get(this.id) ?? [];
-    if (loads.length === 1) open.delete(this.id);
+    const loads = open.get(this.task.id) ?? [];
+    if (loads.length === 1) open.delete(this.task.id);
     else loads.splice(loads.indexOf(this), 1);
   }
 
   /** Another load of this process that holds this key's lease. */
   holderOf(token: Version | undefined): Load | undefined {
     if (token === undefined) return undefined;
-    return open.get(this.id)?.find((load) => load !== this && load.token === token);
+    return open.get(this.task.id)?.find((load) => load !== this && load.token === token);
   }
 
   /** Whether the loader of a batch waits for this load, directly or not. */
@@ -100,7 +94,7 @@ export class Load extends Ticket {
     // A flight behind another may have got the lease for which that one waits.
     if (!cycle.some(({ isRunning }) => isRunning)) return true;
     const message = `a loader waits for its own key (error.key), in a cycle of length ${cycle.length}`;
-    throw new HengeError('LOAD_CYCLE', message, { key: other.key });
+    throw new HengeError('LOAD_CYCLE', message, { key: other.task.key });
   }
 
   #isBelow(runner: Load): boolean {
