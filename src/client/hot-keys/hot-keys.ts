@@ -22,44 +22,33 @@ const BYTES_MAX = 32 * 1_048_576;
 /** Roughly the memory of a copy without its key and value. */
 const OVERHEAD_BYTES = 512;
 
-export class HotKeys<I> {
+/** Oldest first. */
+export class HotKeys<I> extends LinkedMap<string, Copy<I>> {
   readonly sketch = new Sketch();
-  /** Oldest first. */
-  readonly #copies = new LinkedMap<string, Copy<I>>((copy) => copy.bytes);
 
-  constructor(private readonly ttlMs: number) {}
-
-  get size(): number {
-    return this.#copies.size;
+  constructor(private readonly ttlMs: number) {
+    super((copy) => copy.bytes);
   }
 
   find(key: string, nowMs: number): I | undefined {
-    const copy = this.#copies.get(key);
+    const copy = this.get(key);
     return copy !== undefined && isAlive(copy, nowMs) ? copy.item : undefined;
   }
 
   /** Keeps a copy if there is room. Its `bytes` and `ttlMs` are those of the value. */
   keep(key: string, copy: Copy<I>, nowMs: number): void {
-    this.forget(key);
+    this.delete(key);
     this.dropExpired(nowMs);
     const bytes = copy.bytes + key.length + OVERHEAD_BYTES;
-    if (this.#copies.bytes + bytes > BYTES_MAX) return;
-    this.#copies.set(key, { ...copy, bytes, ttlMs: Math.min(copy.ttlMs, this.ttlMs) });
+    if (this.bytes + bytes > BYTES_MAX) return;
+    this.set(key, { ...copy, bytes, ttlMs: Math.min(copy.ttlMs, this.ttlMs) });
   }
 
   dropExpired(nowMs: number): void {
-    for (let key = this.#copies.oldestKey; key !== undefined; key = this.#copies.oldestKey) {
-      if (isAlive(this.#copies.get(key) as Copy<I>, nowMs)) return;
-      this.forget(key);
+    for (let key = this.oldestKey; key !== undefined; key = this.oldestKey) {
+      if (isAlive(this.get(key) as Copy<I>, nowMs)) return;
+      this.delete(key);
     }
-  }
-
-  forget(key: string): void {
-    this.#copies.delete(key);
-  }
-
-  clear(): void {
-    this.#copies.clear();
   }
 }
 

@@ -269,7 +269,7 @@ export class Near implements Watcher {
     this.#items.delete(text);
     this.#readings.delete(text);
     this.#large.forget(text);
-    this.#hot?.forget(text);
+    this.#hot?.delete(text);
   }
 
   clear(): void {
