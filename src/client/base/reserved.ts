@@ -7,8 +7,7 @@
  */
 
 import { crc16 } from '../../ring/index.js';
-import type { Key } from './key.js';
-import { joinKeys } from './key.js';
+import { joinKeys, type Key } from './key.js';
 
 const MARK = '\0henge:';
 const MARK_BYTES = Buffer.from(MARK);

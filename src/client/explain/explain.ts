@@ -10,6 +10,7 @@ import { escapeBraces } from '../base/braces.js';
 import { type CallDefaults, type CallOptions, deadlineOf } from '../base/call-options.js';
 import { closedError, HengeError } from '../base/errors.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
+import { Slots } from '../base/slots.js';
 import type { Cluster } from '../requests/cluster.js';
 import { absenceOf, decidingCopy } from './evidence.js';
 import type { ExplainedCopy, Explanation } from './explanation.js';
@@ -19,9 +20,8 @@ import { examine, type Finding } from './value.js';
 /** Looks at a large value that is replaced again and again. */
 const LOOKS_MAX = 3;
 /** A node refuses a connection's further questions while many are open, so explanations take turns. */
-const LANES_MAX = 8;
-/** The end of the last explanation in each lane of a client. */
-const LANES = new WeakMap<Cluster, Promise<unknown>[]>();
+const EXPLANATIONS_MAX = 8;
+const TURNS = new WeakMap<Cluster, Slots>();
 
 type Look = Omit<Explanation, 'key' | 'keyBase64'>;
 
@@ -41,14 +41,12 @@ export async function explain(space: Space, given: Key, options?: CallOptions): 
   const signal = options?.signal;
   if (signal?.aborted) throw abortError(signal);
   if (space.isClosing) throw closedError();
-  const lanes = LANES.get(cluster) ?? [];
-  const earlier = lanes.length < LANES_MAX ? undefined : lanes.shift();
-  const explained = Promise.resolve(earlier).then(async () => ({
+  const turns = TURNS.getOrInsertComputed(cluster, () => new Slots(EXPLANATIONS_MAX));
+  const explained = turns.run(async () => ({
     key: own.toString(),
     ...(!isUtf8(own) && { keyBase64: own.toString('base64') }),
     ...(await lookUntilSteady(cluster, key, deadlineMs)),
   }));
-  LANES.set(cluster, [...lanes, Promise.allSettled([explained])]);
   return signal === undefined ? explained : abortable(explained, signal);
 }
 

@@ -1,7 +1,7 @@
 /** The option `largeValues`, and the limits of a large value. */
 
-import { checkOptions, shown } from '../base/arguments.js';
-import { HengeError, wrongArgument } from '../base/errors.js';
+import { checkOptions, parseCount } from '../base/arguments.js';
+import { HengeError } from '../base/errors.js';
 
 /** The most that `largeValues.bytesMax` may allow, and that a reader accepts. */
 export const LARGE_BYTES_MAX = 1_073_741_824;
@@ -34,10 +34,8 @@ export function largeSettingsOf(option: LargeValuesOption = false): LargeSetting
   const given = typeof option === 'boolean' ? {} : option;
   checkOptions(given, { bytesMax: true, readBytesMax: true }, 'largeValues', '{ bytesMax: 50_000_000 }');
   const { bytesMax = LARGE_BYTES_DEFAULT, readBytesMax = LARGE_BYTES_MAX } = given;
-  for (const [name, bytes] of Object.entries({ bytesMax, readBytesMax })) {
-    if (Number.isInteger(bytes) && bytes >= 1 && bytes <= LARGE_BYTES_MAX) continue;
-    throw wrongArgument(`largeValues.${name} must be an integer from 1 to ${LARGE_BYTES_MAX}, not ${shown(bytes)}`);
-  }
+  parseCount('largeValues.bytesMax', bytesMax, LARGE_BYTES_MAX);
+  parseCount('largeValues.readBytesMax', readBytesMax, LARGE_BYTES_MAX);
   return { isOn: option !== false, bytesMax, readBytesMax };
 }
 
