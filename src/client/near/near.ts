@@ -237,7 +237,7 @@ export class Near implements Watcher {
     if (typeof key !== 'string' || this.#readings.has(key)) return ask();
     const admitted = this.mayKeep(key) ? this.#admit(key) : this.#hot?.sketch.isHot(key) && 'hot';
     // Events name keys as UTF-8. A key that is not valid Unicode would not be recognised in them.
-    return admitted && !LONE_SURROGATE.test(key) ? this.#readAndKeep(key, ask, admitted) : ask();
+    return admitted && key.isWellFormed() ? this.#readAndKeep(key, ask, admitted) : ask();
   }
 
   #admit(key: string): Admitted | undefined {
@@ -265,7 +265,7 @@ export class Near implements Watcher {
   /** Forgets a key, because it is being written, or was. */
   forget(key: Key): void {
     if (this.#items.size + this.#readings.size + this.#large.size + (this.#hot?.size ?? 0) === 0) return;
-    const text = typeof key === 'string' && !LONE_SURROGATE.test(key) ? key : textOf(key);
+    const text = textOf(key);
     this.#items.delete(text);
     this.#readings.delete(text);
     this.#large.forget(text);
@@ -355,8 +355,6 @@ export class Near implements Watcher {
 export const isForNear = (options: ReadOptions | undefined): boolean =>
   options === undefined || (options.read === undefined && !options.signal?.aborted);
 
-const LONE_SURROGATE = /\p{Surrogate}/u;
-
 /** The key as a node sees it. */
 const textOf = (key: Key): string =>
-  (typeof key === 'string' ? Buffer.from(key) : Buffer.from(key.buffer, key.byteOffset, key.length)).toString();
+  typeof key === 'string' ? key.toWellFormed() : Buffer.from(key.buffer, key.byteOffset, key.length).toString();
