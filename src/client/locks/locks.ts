@@ -43,6 +43,7 @@ export interface LockCounts {
 /** The parts that need the client's environment. They are made for its first lock. */
 interface Parts extends LockParts, LeaseParts {
   readonly wakeups: Wakeups;
+  readonly pace: Pace;
   readonly releases: Releases;
 }
 
@@ -50,7 +51,6 @@ interface Parts extends LockParts, LeaseParts {
 const CLOSED_POLL_MS = 100;
 
 export class Locks {
-  readonly #pace: Pace;
   readonly #tokens = new Tokens();
   readonly #entries = new LockEntries();
   #listCount = 0;
@@ -62,9 +62,7 @@ export class Locks {
     private readonly cluster: Cluster,
     private readonly settings: Pick<CallDefaults, 'deadlineMs' | 'waitUntil'> & { readonly name: string },
     private readonly world: { readonly random: () => number; readonly lockEnvironment?: LockEnvironment },
-  ) {
-    this.#pace = new Pace(() => this.#listCount, world.random);
-  }
+  ) {}
 
   get counts(): LockCounts {
     let waiting = 0;
@@ -225,19 +223,14 @@ export class Locks {
   #newList(name: string, entry: LockEntry): WaitList {
     const { key } = entry;
     this.#listCount++;
-    const { clock, cluster, wakeups, releases } = this.#parts;
     const queue = new Queue(this.#parts, key);
     return new WaitList({
-      clock,
-      cluster,
+      ...this.#parts,
       queue,
-      pace: this.#pace,
-      wakeups,
-      release: (acquisition) => void releases.release(acquisition),
       granted: (caller, grant) => this.#grant(entry, caller, grant),
-      leave: (wasServed) => releases.leave(key, queue, wasServed),
+      leave: (wasServed) => this.#parts.releases.leave(key, queue, wasServed),
       timeout: (waitMs) => this.#timeout(name, entry, waitMs),
-      ended: () => {
+      emptied: () => {
         this.#listCount--;
         entry.list = undefined;
         this.#entries.tidy(entry);
@@ -261,6 +254,7 @@ export class Locks {
       ...parts,
       releases,
       wakeups: new Wakeups(parts),
+      pace: new Pace(() => this.#listCount, this.world.random),
       release: (acquisition) => releases.release(acquisition),
       ended: (lease, key) => this.#endLease(lease, key),
       lost: () => this.#counts.lost++,

@@ -9,23 +9,21 @@ import { afterReading } from '../base/clock.js';
 import { SWEEP_MS } from '../base/deadlines.js';
 import { HengeError } from '../base/errors.js';
 import type { Acquisition, Attempt, Grant } from './acquisition.js';
-import type { LockLease } from './lease.js';
+import type { LeaseParts, LockLease } from './lease.js';
 import { LOOK_MS, type Pace } from './pace.js';
 import type { Queue } from './queue.js';
 import type { LockParts } from './store.js';
 import type { Wakeups } from './wakeups.js';
 
-export interface WaitListParts extends Pick<LockParts, 'clock' | 'cluster'> {
+export interface WaitListParts extends LockParts, Pick<LeaseParts, 'release'> {
   readonly pace: Pace;
   readonly wakeups: Wakeups;
   readonly queue: Queue;
-  /** Frees the key if the acquisition has it, and wakes the next waiter. */
-  release(acquisition: Acquisition): void;
   granted(caller: Caller, grant: Grant): void;
   /** Gives up the place in the queue. A turn that was not used goes to the next waiter. */
   leave(wasServed: boolean): void;
   timeout(waitMs: number): HengeError;
-  ended(): void;
+  emptied(): void;
 }
 
 /** A call of `lock` or `withLock`, until it has the lock or fails. */
@@ -138,7 +136,7 @@ export class WaitList {
     const { wakeups, queue } = this.parts;
     wakeups.ignore(queue.wakeupKey);
     if (queue.isJoined) this.parts.leave(false);
-    this.parts.ended();
+    this.parts.emptied();
   }
 
   /** Takes the lock if it is this list's turn, and else keeps its place. Resolves to the pause before the next one. */
@@ -261,7 +259,7 @@ export class WaitList {
   }
 
   #abandon({ acquisition }: Waiter): void {
-    if (acquisition.mayHold) this.parts.release(acquisition);
+    if (acquisition.mayHold) void this.parts.release(acquisition);
   }
 
   #remove(waiter: Waiter): boolean {
