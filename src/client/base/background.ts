@@ -57,13 +57,10 @@ export class Background {
   /** Settles like the call. If work is open by then, `waitUntil` gets one promise for all of it. */
   after<T>(call: Promise<T>): Promise<T> {
     return call.finally(() => {
-      if (this.#openCount > 0) this.#handOver().catch(warnOfFailure);
+      if (this.#openCount === 0) return;
+      const idle = new Promise<void>((resolve) => this.#onIdle.push(resolve));
+      Promise.try(this.waitUntil, idle).catch(warnOfFailure);
     });
-  }
-
-  async #handOver(): Promise<void> {
-    const { waitUntil } = this;
-    await waitUntil(new Promise((resolve) => this.#onIdle.push(resolve)));
   }
 }
 

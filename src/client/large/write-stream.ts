@@ -102,7 +102,7 @@ class Pieces {
   cancel(reason: unknown): void {
     if (this.#isDone) return;
     // The caller gets the error that ended the write, not one of the source's cleanup.
-    (async () => this.#cancel(reason))().catch(() => undefined);
+    Promise.try(this.#cancel, reason).catch(() => undefined);
   }
 
   async #read(signal: AbortSignal | undefined): Promise<Uint8Array> {

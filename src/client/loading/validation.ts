@@ -61,16 +61,12 @@ async function check(options: GetOrSetManyOptions, value: unknown, limit: Limit)
   return within(Promise.resolve(result).then(judge).catch(thrown), limit);
 }
 
-async function within(checked: Promise<Validation>, { ms, source }: Limit): Promise<Validation> {
+function within(checked: Promise<Validation>, { ms, source }: Limit): Promise<Validation> {
   const { promise: limited, resolve, reject } = Promise.withResolvers<Validation>();
   const giveUp = (): void => reject(new HengeError('LOAD_DEADLINE', 'validate did not end within loadDeadlineMs'));
   const cancel = limitAppTime(giveUp, ms);
   void checked.then(resolve);
-  try {
-    return await (source === undefined ? limited : abortable(limited, source.signal));
-  } finally {
-    cancel();
-  }
+  return (source === undefined ? limited : abortable(limited, source.signal)).finally(cancel);
 }
 
 function describe(issue: Issue | undefined): string {
