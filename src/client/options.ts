@@ -1,6 +1,6 @@
 /** The options of a client. Each part declares and parses its own, and this file joins them. */
 
-import { checkOptions, warnOfSurplus } from './base/arguments.js';
+import { checkOptions, parseFlag, warnOfSurplus } from './base/arguments.js';
 import { type CallDefaultOptions, callDefaultsOf } from './base/call-options.js';
 import { wrongArgument } from './base/errors.js';
 import { channelSettingsOf } from './channels/options.js';
@@ -12,7 +12,7 @@ import { type LargeOptions, largeSettingsOf } from './large/settings.js';
 import { type LoadingOptions, loadingSettingsOf } from './loading/options.js';
 import { type NearOptions, parseNear } from './near/options.js';
 import { type RoutingOptions, routingSettingsOf } from './routing/options.js';
-import { type LateDeleteOptions, parseLateDeletes } from './writing/late-deletes.js';
+import type { LateDeleteOptions } from './writing/late-deletes.js';
 
 /** Options of `new Henge` and `Henge.connect`. Each has a default. */
 export interface ConnectOptions
@@ -75,7 +75,7 @@ export function settingsOf(options: ConnectOptions) {
     ...loadingSettingsOf(options),
     compression: parseCompression(options.compression),
     large: largeSettingsOf(options.largeValues),
-    lateDeletes: parseLateDeletes(options.lateDeletes),
+    lateDeletes: parseFlag('lateDeletes', options.lateDeletes, true),
     near: parseNear(options, connection.hashTags),
   };
 }

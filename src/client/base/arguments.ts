@@ -54,6 +54,11 @@ export function parseCount(what: string, count: number, max: number = Number.MAX
   throw wrongArgument(`${what} must be an integer from 1 to ${max}, not ${shown(count)}`);
 }
 
+export function parseFlag(what: string, flag: unknown, missing = false): boolean {
+  if (flag === undefined || typeof flag === 'boolean') return flag ?? missing;
+  throw wrongArgument(`${what} must be true or false, not ${shown(flag)}`);
+}
+
 /** A wrong argument as error messages show it: on one line, short, and without passwords. */
 export const shown = (value: unknown): string =>
   inspect(masked(value), { depth: 1, breakLength: Number.POSITIVE_INFINITY, maxArrayLength: 5, maxStringLength: 100 });

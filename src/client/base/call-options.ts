@@ -1,7 +1,7 @@
 /** The options of single calls, and the client's defaults for them. Features add options of their own. */
 
 import { isVersion, localFlagOf, type Version } from '../../protocol/index.js';
-import { checkOptions, levelOf, shown, warnOfSurplus } from './arguments.js';
+import { checkOptions, levelOf, parseFlag, warnOfSurplus } from './arguments.js';
 import type { WaitUntil } from './background.js';
 import { wrongArgument } from './errors.js';
 import { parseDeadline, parseTtl, type Ttl } from './times.js';
@@ -159,19 +159,15 @@ export const ackFlags = (level: AckLevel | undefined, missing: number): number =
   level === undefined ? missing : levelOf('ack', level, ACK_FLAGS);
 
 /** The flag that keeps a request with this opcode in its region, if that is wanted. @throws HengeError */
-export function localFlag(opcode: number, local: boolean | undefined): number {
-  if (local === undefined || local === false) return 0;
-  if (local !== true) throw wrongArgument(`local must be true or false, not ${shown(local)}`);
-  return localFlagOf(opcode);
-}
+export const localFlag = (opcode: number, local: boolean | undefined): number =>
+  parseFlag('local', local) ? localFlagOf(opcode) : 0;
 
 export const readFlags = (level: ReadLevel | undefined, missing: number): number =>
   level === undefined ? missing : levelOf('read', level, READ_FLAGS);
 
 /** Whether a write with this time to live is to be protected. @throws HengeError INVALID_ARGUMENT */
 export function parseProtect(protect: boolean | undefined, hasTtl: boolean): boolean {
-  if (protect === undefined || protect === false) return false;
-  if (protect !== true) throw wrongArgument(`protect must be true or false, not ${shown(protect)}`);
+  if (!parseFlag('protect', protect)) return false;
   if (!hasTtl) throw wrongArgument('protect needs a ttl: an item is protected until it expires');
   return true;
 }

@@ -157,8 +157,7 @@ export const closedError = (): HengeError => new HengeError('CLOSED', 'the clien
 /** The error of a step, as the error of the whole call. */
 export function reported(error: unknown, maybeApplied: boolean): unknown {
   if (!(error instanceof HengeError) || error.maybeApplied === maybeApplied) return error;
-  const { code, operation, node, address, key } = error;
   const message =
     error.message + (maybeApplied && error.retryable ? '; an earlier request of this call may have run' : '');
-  return new HengeError(code, message, { maybeApplied, cause: error, operation, node, address, key });
+  return new HengeError(error.code, message, { maybeApplied, cause: error });
 }

@@ -1,7 +1,7 @@
 /** The arguments of getOrSet: their checks, and the times that follow from them. */
 
 import { Limit } from '../../protocol/index.js';
-import { levelOf, parseCount, shown } from '../base/arguments.js';
+import { levelOf, parseCount, parseFlag, shown } from '../base/arguments.js';
 import type { Background } from '../base/background.js';
 import {
   CALL_OPTIONS,
@@ -207,8 +207,7 @@ export function checkLoad(load: unknown, options: GetOrSetManyOptions, settings:
   if (validate !== undefined) checkValidator(validate);
   if (jitter !== undefined && !(typeof jitter === 'number' && jitter >= 0 && jitter <= 1))
     throw wrongArgument(`jitter must be a share of the ttl from 0 to 1, like 0.1, not ${shown(jitter)}`);
-  if (refresh !== undefined && typeof refresh !== 'boolean')
-    throw wrongArgument(`refresh must be true or false, not ${shown(refresh)}`);
+  parseFlag('refresh', refresh);
   return deadlineMs;
 }
 

@@ -8,8 +8,7 @@
 
 import { Opcode, RequestFlag } from '../../protocol/index.js';
 import { type Slot, slotOf } from '../../ring/index.js';
-import { shown } from '../base/arguments.js';
-import { closedError, HengeError, wrongArgument } from '../base/errors.js';
+import { closedError, HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { eventLoop, setTimeout } from '../base/timers.js';
 import { Mark, ResultKind } from '../calls/call.js';
@@ -29,12 +28,6 @@ import { StrayWrites } from './stray-writes.js';
 export interface LateDeleteOptions {
   /** Whether the client deletes a key later if a plain delete or an overwrite of it has failed. Default true. */
   readonly lateDeletes?: boolean | undefined;
-}
-
-/** @throws HengeError INVALID_ARGUMENT */
-export function parseLateDeletes(option: unknown = true): boolean {
-  if (typeof option === 'boolean') return option;
-  throw wrongArgument(`lateDeletes must be true or false, not ${shown(option)}`);
 }
 
 /** Counts of keys whose deletes or overwrites have failed. */
