@@ -35,7 +35,8 @@ export class Upload {
   hasLostChunks = false;
   /** The head was written, or may have been. */
   mayHaveHead = false;
-  #head: Head;
+  /** The head of the chunks so far. */
+  head: Head;
   #protection: Protection;
   /** Some chunks may have a protection that has to end. */
   #isGuarded = false;
@@ -51,21 +52,16 @@ export class Upload {
     shape: Pick<Head, 'chunkBytes' | 'encoding' | 'freshUntil'>,
     protection: Protection,
   ) {
-    this.#head = { ...shape, id: randomBytes(ID_BYTES).toString('hex'), bytes: 0, isSpread: hasHashTag(job.key) };
+    this.head = { ...shape, id: randomBytes(ID_BYTES).toString('hex'), bytes: 0, isSpread: hasHashTag(job.key) };
     this.#protection = protection;
     this.#endRenewal = chunks.cluster.clock.every(RENEW_MS, () => this.#renew());
   }
 
-  /** The head of the chunks so far. */
-  get head(): Head {
-    return this.#head;
-  }
-
   /** Sends the next chunk, which must not change afterwards. Resolves when there is room for another one. */
   async add(bytes: Uint8Array): Promise<void> {
-    const index = chunkCountOf(this.#head);
-    this.#head = { ...this.#head, bytes: this.#head.bytes + bytes.length };
-    if (index === 0 && this.#head.isSpread) return this.#putFirst(bytes);
+    const index = chunkCountOf(this.head);
+    this.head = { ...this.head, bytes: this.head.bytes + bytes.length };
+    if (index === 0 && this.head.isSpread) return this.#putFirst(bytes);
     const put = this.#put(index, bytes);
     // The error is reported when this chunk's turn to be awaited comes.
     put.catch(() => undefined);
@@ -78,7 +74,7 @@ export class Upload {
   }
 
   async addAll(bytes: Uint8Array): Promise<void> {
-    const { chunkBytes } = this.#head;
+    const { chunkBytes } = this.head;
     try {
       for (let at = 0; at < bytes.length; at += chunkBytes) await this.add(bytes.subarray(at, at + chunkBytes));
     } catch (error) {
@@ -93,7 +89,7 @@ export class Upload {
     const chunkTtlMs = chunkTtlMsOf(ttlMs, this.job);
     const sealing = this.#isGuarded
       ? this.#endGuard(chunkTtlMs)
-      : this.chunks.touchAll(this.job, this.#head, chunkTtlMs);
+      : this.chunks.touchAll(this.job, this.head, chunkTtlMs);
     this.hasLostChunks = !(await sealing);
     if (this.hasLostChunks) throw evictedError();
   }
@@ -103,7 +99,7 @@ export class Upload {
     this.#endRenewal();
     if (this.mayHaveHead) return;
     const ended = Promise.allSettled(this.#inFlight.splice(0));
-    const deleted = ended.then(() => this.chunks.deleteAll(this.job, this.#head));
+    const deleted = ended.then(() => this.chunks.deleteAll(this.job, this.head));
     // The caller must not wait for a second deadline. Chunks that stay behind expire.
     if (!this.#hasTimedOut) await deleted;
   }
@@ -115,12 +111,12 @@ export class Upload {
 
   #endGuard(ttlMs: number): Promise<boolean> {
     this.#isGuarded = false;
-    return this.chunks.unprotectAll(this.job, this.#head, ttlMs);
+    return this.chunks.unprotectAll(this.job, this.head, ttlMs);
   }
 
   #renew(): void {
     // The last chunks may be on their way, and `seal` finds out whether any is missing.
-    this.#renewing = this.chunks.touchAll(this.job, this.#head, UNSEALED_MS).catch(() => undefined);
+    this.#renewing = this.chunks.touchAll(this.job, this.head, UNSEALED_MS).catch(() => undefined);
   }
 
   /** A user whose prefix contains the hash tag has no right to keys without it. */
@@ -129,7 +125,7 @@ export class Upload {
       await this.#put(0, bytes);
     } catch (error) {
       if (!(error instanceof HengeError) || error.code !== 'REFUSED') throw error;
-      this.#head = { ...this.#head, isSpread: false };
+      this.head = { ...this.head, isSpread: false };
       await this.#put(0, bytes);
     }
   }
@@ -138,7 +134,7 @@ export class Upload {
     const protection = this.#protection;
     const life = { ttlMs: UNSEALED_MS, isProtected: protection !== 'none' };
     try {
-      await this.chunks.put(this.job, chunkKeyOf(this.job.key, this.#head, index), bytes, life);
+      await this.chunks.put(this.job, chunkKeyOf(this.job.key, this.head, index), bytes, life);
       if (protection === 'guard') this.#isGuarded = true;
     } catch (error) {
       const code = error instanceof HengeError ? error.code : undefined;

@@ -139,7 +139,6 @@ export class Flights {
       return Promise.resolve(kept.value);
     }
     const task = this.taskOf(key, load, options, space, note);
-    if (options.refresh) task.owe = this.debts.open(task.key);
     const read = nextRead(this.#base, task);
     const result = resultOf(this.#settle(task, this.#first(task, kept, read), read), options.signal, task.background);
     if (task.owe === undefined || options.signal === undefined) return result;
@@ -152,7 +151,6 @@ export class Flights {
 
   /** Begins one key of a list, and returns its first read. Hot path: a hit is handed over without another promise. */
   begin(task: Task, list: KeyListener): Promise<unknown> {
-    if (task.options.refresh) task.owe = this.debts.open(task.key);
     const read = nextRead(this.#base, task);
     const first = this.#first(task, this.#base.cache.near(task.key, task.options), read);
     const decide = (found: Judged): void => {
@@ -189,6 +187,7 @@ export class Flights {
   }
 
   #first(task: Task, kept: SharedValue | undefined, read: KeyRead): Promise<Judged> {
+    if (task.options.refresh) task.owe = this.debts.open(task.key);
     if (kept === undefined) return this.#base.cache.first(task, read.markers);
     const found = { value: kept.value, encoded: kept.encoded, freshUntil: Infinity, isKept: true };
     return this.#base.cache.validated(task, Promise.resolve(found));
