@@ -59,17 +59,13 @@ export class Inquiry {
     try {
       const response = await this.cluster.ask(node, { kind: 'operate', command, deadlineMs: this.deadlineMs });
       return (JSON.parse(response.value.toString()) as KeyFacts[]).map((facts) => ({ ...facts, node }));
-    } catch (error) {
-      if (!(error instanceof HengeError) || error.code === 'CLOSED') throw error;
-      this.silences.set(node, silenceOf(node, error));
+    } catch (cause) {
+      if (!(cause instanceof HengeError) || cause.code === 'CLOSED') throw cause;
+      const error = new HengeError(cause.code, `node ${node}: ${cause.message}`, { cause, node, operation: 'explain' });
+      this.silences.set(node, { code: 'no-answer', error });
       return [];
     }
   }
-}
-
-function silenceOf(node: string, cause: HengeError): Silence {
-  const fields = { cause, node, operation: 'explain' };
-  return { code: 'no-answer', error: new HengeError(cause.code, `node ${node}: ${cause.message}`, fields) };
 }
 
 function* batchesOf(keys: Iterable<Key>): Generator<string[]> {
