@@ -24,11 +24,11 @@ export type Identification = Generator<Buffer, HengeError | string | undefined, 
 
 export interface ConnectionEvents {
   /** Checks who has responded to the hello, before any call is sent. */
-  identify(welcome: Welcome): Identification;
+  identify(welcome: Welcome, address: string): Identification;
   /** The node has responded to the hello. Later frames go to the returned sink. */
-  greeted(welcome: Welcome): FrameSink;
+  greeted(welcome: Welcome, connection: Connection): FrameSink;
   /** The connection is gone. Called exactly once, never from within `write`. */
-  lost(error: HengeError): void;
+  lost(error: HengeError, connection: Connection): void;
   /** The kernel has taken everything that was written. */
   written?(): void;
   received?(bytes: number): void;
@@ -56,8 +56,9 @@ export class Connection implements FrameSink {
   readonly #socket: Socket;
   readonly #reader = new FrameReader(this, HELLO_RESPONSE_BYTES_MAX);
   #greetingTimer: NodeJS.Timeout | undefined;
-  readonly #onWritten: (error?: Error | null) => void;
   readonly #introduction: Generator<Buffer, Welcome | undefined, ResponseFrame>;
+  /** Undefined until the handshake has succeeded. */
+  welcome: Welcome | undefined;
   /** A node has responded, and refused this client. */
   isRefused = false;
   isLost = false;
@@ -79,15 +80,8 @@ export class Connection implements FrameSink {
   ) {
     // The socket calls this before the first read, and after each one.
     const buffer = (): Buffer => this.#reader.space();
-    const callback = (count: number): boolean => {
-      this.#receive(count);
-      return true;
-    };
-    this.#onWritten = (error) => {
-      if (!error && !this.isLost) this.events.written?.();
-    };
     freeNodeTicks();
-    const { socket, isSecure } = dial({ ...endpointOf(address), onread: { buffer, callback } });
+    const { socket, isSecure } = dial({ ...endpointOf(address), onread: { buffer, callback: this.#receive } });
     // Unref: an idle client must not keep the process alive. While calls are open, the timer of their deadlines does.
     this.#socket = socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS).unref();
     this.#writesAtOnce = !isSecure && socket.writableLength === 0;
@@ -103,7 +97,8 @@ export class Connection implements FrameSink {
     });
     // Responses that have arrived count, even if the socket ends before they are handled.
     for (const event of ['error', 'end', 'close']) this.#socket.once(event, this.readRest);
-    this.#socket.once('error', (cause) => {
+    // A closed socket may still report an error. `close` ignores it, since the reason is already known.
+    this.#socket.on('error', (cause) => {
       // Until TCP has connected, no failure is one of TLS, whatever the error looks like.
       const speaksTls = isSecure && this.#stage !== 'dialled';
       const tlsFailure = speaksTls ? tlsFailureOf(cause) : undefined;
@@ -140,9 +135,9 @@ export class Connection implements FrameSink {
   }
 
   /** Gives a greeted connection to another owner, which is told of the greeting at once. */
-  handOver(events: ConnectionEvents, welcome: Welcome): void {
+  handOver(events: ConnectionEvents): void {
     this.events = events;
-    this.#reader.sink = events.greeted(welcome);
+    this.#reader.sink = events.greeted(this.welcome as Welcome, this);
   }
 
   /** Hot path, once a tick: one call into the socket, with one callback for the life of the connection. */
@@ -161,6 +156,10 @@ export class Connection implements FrameSink {
     this.#socket.write(parts[last] as Buffer, this.#onWritten);
     if (last > 0) this.#socket.uncork();
   }
+
+  readonly #onWritten = (error?: Error | null): void => {
+    if (!error && !this.isLost) this.events.written?.();
+  };
 
   /** Handles the responses of the handshake. Later frames go to the sink that `greeted` returns. */
   takeFrame(bytes: Buffer, _view: DataView, at: number): boolean {
@@ -187,7 +186,8 @@ export class Connection implements FrameSink {
       this.#socket.write(value);
     } else if (value !== undefined) {
       clearTimeout(this.#greetingTimer);
-      this.#reader.sink = this.events.greeted(value);
+      this.welcome = value;
+      this.#reader.sink = this.events.greeted(value, this);
     }
   }
 
@@ -199,19 +199,21 @@ export class Connection implements FrameSink {
       return undefined;
     }
     this.#reader.frameBytesMax = welcome.frameBytesMax;
-    const mismatch = refusalOf(welcome, this.address) ?? (yield* this.events.identify(welcome));
+    const mismatch = refusalOf(welcome, this.address) ?? (yield* this.events.identify(welcome, this.address));
     if (mismatch === undefined) return welcome;
     if (mismatch instanceof HengeError) this.close(mismatch.message, mismatch.code);
     else this.close(`${this.address} ${mismatch}`, 'UNREACHABLE');
     return undefined;
   }
 
-  #receive(count: number): void {
-    if (this.isLost) return;
+  /** True keeps the socket reading. */
+  readonly #receive = (count: number): true => {
+    if (this.isLost) return true;
     this.events.received?.(count);
     this.#read(count);
     if (this.#reader.hasRest) this.#reader.sink.putOff?.(this.readRest);
-  }
+    return true;
+  };
 
   /** Handles the responses that were read, and put off to the end of the event-loop iteration. */
   readonly readRest = (): void => {
@@ -246,8 +248,6 @@ export class Connection implements FrameSink {
     this.isLost = true;
     clearTimeout(this.#greetingTimer);
     this.#socket.destroy();
-    // A closed socket may still report an error. The reason for closing it is already known.
-    this.#socket.on('error', () => undefined);
-    queueMicrotask(() => this.events.lost(new HengeError(code, reason, { cause })));
+    queueMicrotask(() => this.events.lost(new HengeError(code, reason, { cause }), this));
   }
 }

@@ -17,9 +17,9 @@ import type { HengeError } from '../base/errors.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
 import { REFUSED_MS_MAX } from '../calls/retry.js';
 import type { Addresses } from './addresses.js';
+import type { Connection } from './connection.js';
 import type { LinkEvents, LinkOptions } from './link-events.js';
 import { HANDSHAKE_ROUND_TRIPS } from './round-trip.js';
-import type { Greeted } from './spare.js';
 import { Trial } from './trial.js';
 
 /** Bounds of the pause between trials. It doubles, and differs by up to a half. */
@@ -28,7 +28,7 @@ const PAUSE_MS_MAX = 5_000;
 
 export interface ForwardingEvents extends Pick<LinkEvents, 'admit' | 'forwarding' | 'direct'> {
   /** A trial has made this connection. The link uses it or closes it. */
-  found(greeted: Greeted): void;
+  found(connection: Connection): void;
   /** A trial has met a node that is too old. */
   tooOld(error: HengeError): void;
 }
@@ -115,10 +115,10 @@ export class Forwarding {
   }
 
   /** The link is up. `lostBy`: why it was down before. */
-  greeted({ connection: { address }, welcome }: Greeted, lostBy: HengeError | undefined): void {
+  greeted({ address, welcome }: Connection, lostBy: HengeError | undefined): void {
     const member = this.#member;
     const { forward, forwarders } = this.options;
-    const isForwarded = member !== undefined && welcome.nodeName !== member;
+    const isForwarded = member !== undefined && welcome?.nodeName !== member;
     this.#tried.clear();
     this.#forwarder = address;
     // A load balancer that leads to the member by chance is no direct way.
@@ -195,17 +195,17 @@ export class Forwarding {
     this.#trial = trial;
     const found = await this.#run(trial);
     if (this.#trial !== trial) return;
-    trial.end(found?.connection);
+    trial.end(found);
     this.#trial = undefined;
     this.#trials++;
     this.tooOld = trial.tooOld;
     if (trial.tooOld !== undefined) this.events.tooOld(trial.tooOld);
     // The link may be unable to use the connection. If it does use it, `greeted` ends this search.
     this.#seekIn(trial.wasRefused ? REFUSED_MS_MAX : this.#pauseMs());
-    if (found !== undefined && !found.connection.isLost) this.events.found(found);
+    if (found !== undefined && !found.isLost) this.events.found(found);
   }
 
-  #run(trial: Trial): Promise<Greeted | undefined> | undefined {
+  #run(trial: Trial): Promise<Connection | undefined> | undefined {
     const { forwarders, suspectAfterMs } = this.options;
     const addresses = (): string[] => this.addresses.all.filter((address) => !forwarders.isShared(address));
     if (this.isThroughSeeds) return trial.direct(addresses());

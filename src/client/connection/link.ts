@@ -28,7 +28,7 @@ import type { LinkEvents, LinkOptions } from './link-events.js';
 import { NodeClock } from './node-clock.js';
 import { bySequence, Pipeline } from './pipeline.js';
 import { HANDSHAKE_ROUND_TRIPS, isMuchSlower, type RoundTrip } from './round-trip.js';
-import { type Greeted, isWorthReplacing, Spare } from './spare.js';
+import { isWorthReplacing, Spare } from './spare.js';
 
 /** A node that has sent nothing for this long after a missed deadline is considered dead. */
 const SILENCE_MS_MAX = 3_000;
@@ -402,10 +402,10 @@ export class NodeLink {
   }
 
   /** Uses a connection that a trial has made, as soon as the present one owes no response. */
-  #switchTo(found: Greeted): void {
+  #switchTo(found: Connection): void {
     const end = (isFree: boolean): void => {
-      if (!isFree) found.connection.close('the link keeps its connection');
-      if (found.connection.isLost) return;
+      if (!isFree) found.close('the link keeps its connection');
+      if (found.isLost) return;
       clearTimeout(this.#retryTimer);
       this.#spare.drop();
       this.#connection?.close('the link takes another way');
@@ -452,9 +452,7 @@ export class NodeLink {
     const address = this.forwarding.nextSeed() ?? this.address;
     this.foreign = undefined;
     try {
-      const events = this.#eventsOf(() => connection);
-      const connection: Connection = new Connection(address, this.options, events, this.#patience);
-      this.#connection = connection;
+      this.#connection = new Connection(address, this.options, this.#connectionEvents, this.#patience);
     } catch (error) {
       // The member's address is invalid. The loss is reported later, like every other one.
       queueMicrotask(() => this.#lost(new HengeError('UNREACHABLE', String(error), { cause: error }), address));
@@ -495,29 +493,26 @@ export class NodeLink {
     this.#heardAt = this.options.clock();
   }
 
-  #eventsOf(connection: () => Connection): ConnectionEvents {
-    return {
-      identify: (welcome) => this.#prepare(welcome, connection().address),
-      greeted: (welcome) => this.#greeted(connection(), welcome),
-      lost: (error) => {
-        if (connection() === this.#connection) this.#lost(error, connection().address);
-      },
-      written: () => this.pipeline.written(),
-      received: (bytes) => {
-        this.pipeline.vitals.received(bytes);
-        if (this.#drain.isUnderWay) queueMicrotask(this.#drain.look);
-      },
-    };
-  }
+  readonly #connectionEvents: ConnectionEvents = {
+    identify: (welcome, address) => this.#prepare(welcome, address),
+    greeted: (welcome, connection) => this.#greeted(connection, welcome),
+    lost: (error, connection) => {
+      if (connection === this.#connection) this.#lost(error, connection.address);
+    },
+    written: () => this.pipeline.written(),
+    received: (bytes) => {
+      this.pipeline.vitals.received(bytes);
+      if (this.#drain.isUnderWay) queueMicrotask(this.#drain.look);
+    },
+  };
 
-  #promote({ connection, welcome }: Greeted): void {
+  #promote(connection: Connection): void {
     this.#connection = connection;
-    const events = this.#eventsOf(() => connection);
-    connection.handOver(events, welcome);
+    connection.handOver(this.#connectionEvents);
   }
 
   #greeted(connection: Connection, welcome: Welcome): Pipeline {
-    this.forwarding.greeted({ connection, welcome }, this.pipeline.lostBy);
+    this.forwarding.greeted(connection, this.pipeline.lostBy);
     this.#attempts = 0;
     this.isUp = true;
     this.#isSuspect = false;

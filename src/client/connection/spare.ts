@@ -9,11 +9,9 @@
  */
 
 import { backoffMs, Opcode } from '../../protocol/index.js';
-import type { HengeError } from '../base/errors.js';
 import type { Call } from '../calls/call.js';
 import { REFUSED_MS_MAX } from '../calls/retry.js';
 import type { Connection, ConnectionEvents } from './connection.js';
-import type { Welcome } from './credentials.js';
 
 /** Spares that may follow each other without a pause, and the mean pause between further ones. */
 const BURST_MAX = 4;
@@ -25,14 +23,8 @@ const CALM_MS = BURST_MAX * PAUSE_MS;
 /** A node that wakes up responds on both connections, in any order. The old one gets this much time to follow. */
 const GRACE_MS = 20;
 
-export interface Greeted {
-  readonly connection: Connection;
-  readonly welcome: Welcome;
-}
-
 export class Spare {
   #connection: Connection | undefined;
-  #welcome: Welcome | undefined;
   #greetedAt = 0;
   /** Earliest time of the next dial. */
   #nextAt = Number.NEGATIVE_INFINITY;
@@ -48,7 +40,7 @@ export class Spare {
 
   /** The node has greeted the spare, and has had time to respond on the old connection too. */
   isReady(roundTripMs: number): boolean {
-    return this.#welcome !== undefined && this.clock() - this.#greetedAt >= GRACE_MS + roundTripMs;
+    return this.#connection?.welcome !== undefined && this.clock() - this.#greetedAt >= GRACE_MS + roundTripMs;
   }
 
   /** Connects, unless there is a spare or there were too many of late. A `nodeName` excludes other nodes. */
@@ -61,45 +53,36 @@ export class Spare {
     this.#needless++;
     this.#dialledAt = nowMs;
     this.#nextAt = Math.max(this.#nextAt, nowMs - (BURST_MAX - 1) * PAUSE_MS) + PAUSE_MS;
-    const connection = this.open({
+    this.#connection = this.open({
       greeted: (welcome) => {
-        this.#welcome = welcome;
         this.#greetedAt = this.clock();
         if (nodeName !== undefined && welcome.nodeName !== nodeName) this.drop();
         // Nothing was asked on this connection, so any frame ends it.
         return { takeFrame: () => false };
       },
-      lost: (error) => this.#lost(connection, error),
+      lost: ({ code }, connection) => {
+        if (connection !== this.#connection) return;
+        this.#connection = undefined;
+        if (code === 'PROTOCOL') this.#nextAt = this.clock() + REFUSED_MS_MAX;
+      },
     });
-    this.#connection = connection;
   }
 
   /** Gives up a spare that was greeted to the caller. One that is still connecting is closed. */
-  take(): Greeted | undefined {
-    const [connection, welcome] = [this.#connection, this.#welcome];
-    if (connection === undefined || welcome === undefined || connection.isLost) {
+  take(): Connection | undefined {
+    const connection = this.#connection;
+    if (connection?.welcome === undefined || connection.isLost) {
       this.drop();
       return undefined;
     }
-    this.#forget();
+    this.#connection = undefined;
     this.#needless = 0;
-    return { connection, welcome };
+    return connection;
   }
 
   drop(): void {
     this.#connection?.close('the spare connection is not needed');
-    this.#forget();
-  }
-
-  #lost(connection: Connection, error: HengeError): void {
-    if (connection !== this.#connection) return;
-    this.#forget();
-    if (error.code === 'PROTOCOL') this.#nextAt = this.clock() + REFUSED_MS_MAX;
-  }
-
-  #forget(): void {
     this.#connection = undefined;
-    this.#welcome = undefined;
   }
 }
 

@@ -18,13 +18,13 @@ import { HELLO_ID, type Welcome } from './credentials.js';
 import { askToForward, NOOP_FRAME, SUBSCRIBE_FRAME } from './forwarders.js';
 import type { LinkEvents, LinkOptions } from './link-events.js';
 import { HANDSHAKE_ROUND_TRIPS } from './round-trip.js';
-import type { Greeted } from './spare.js';
 
 /** Longest wait for the NOOP; as long as for a greeting. */
 const CONFIRM_MS_MAX = 2_000;
 
 /** A greeted connection that nobody uses yet. A frame that was not asked for ends it. */
-interface Parked extends Greeted {
+interface Parked {
+  readonly connection: Connection;
   /** Sends requests with the id HELLO_ID. Resolves to whether all responses were OK. */
   ask(requests: readonly Buffer[]): Promise<boolean>;
 }
@@ -43,22 +43,24 @@ export class Trial {
   ) {}
 
   /** The first connection that leads to the member itself. */
-  direct(addresses: readonly string[]): Promise<Greeted | undefined> {
-    const attempts = addresses.map(async (address) => (await this.#dial(address, false)) ?? Promise.reject());
+  direct(addresses: readonly string[]): Promise<Connection | undefined> {
+    const attempts = addresses.map(
+      async (address) => (await this.#dial(address, false))?.connection ?? Promise.reject(),
+    );
     return Promise.any(attempts).catch(() => undefined);
   }
 
   /** A connection through the seed; or a direct one, if the member responds at one of `addresses` within `waitMs`. */
-  async through(seed: string, addresses: () => readonly string[], waitMs: number): Promise<Greeted | undefined> {
+  async through(seed: string, addresses: () => readonly string[], waitMs: number): Promise<Connection | undefined> {
     const forwarded = await this.#dial(seed, true);
-    if (forwarded === undefined || forwarded.welcome.nodeName === this.member) return forwarded;
+    if (forwarded === undefined || forwarded.connection.welcome?.nodeName === this.member) return forwarded?.connection;
     // The last request went on to the member. If that is far from the seed, its own handshake takes long too.
     const { roundTripsMs } = forwarded.connection;
     const distanceMs = (roundTripsMs.at(-1) ?? 0) - Math.min(...roundTripsMs);
     const direct = await within(Math.max(waitMs, HANDSHAKE_ROUND_TRIPS * distanceMs), this.direct(addresses()));
     if (direct !== undefined) return direct;
     const isConfirmed = await within(CONFIRM_MS_MAX, forwarded.ask([NOOP_FRAME, SUBSCRIBE_FRAME]));
-    return isConfirmed ? forwarded : undefined;
+    return isConfirmed ? forwarded.connection : undefined;
   }
 
   /** Closes all connections except `kept`, and makes no more. */
@@ -86,8 +88,8 @@ export class Trial {
       };
       const events: ConnectionEvents = {
         identify: (welcome) => this.#identify(welcome, address, mayForward),
-        greeted: (welcome) => {
-          resolve({ connection, welcome, ask });
+        greeted: () => {
+          resolve({ connection, ask });
           return { takeFrame };
         },
         lost: (error) => {
