@@ -9,7 +9,7 @@ import { clearInterval, setInterval } from '../base/timers.js';
 import type { Connection } from '../connection/connection.js';
 import { HELLO_ID, type Welcome } from '../connection/credentials.js';
 import { NOOP_FRAME } from '../connection/forwarders.js';
-import type { FrameSink } from '../connection/frame-reader.js';
+import { EXTRAS_LENGTH_AT, type FrameSink, HINTS_AT, ID_AT } from '../connection/frame-reader.js';
 
 /** The user of a line. */
 export interface LineOwner {
@@ -24,13 +24,6 @@ export interface LineOwner {
   /** Called once, unless the owner has closed the line. `isDismissed`: outstanding requests did not run. */
   lost(error: HengeError, isDismissed: boolean): void;
 }
-
-/** Offsets in a response. */
-export const STATUS_AT = 4;
-export const HINTS_AT = 5;
-export const ENCODING_AT = 6;
-export const EXTRAS_LENGTH_AT = 7;
-export const ID_AT = 8;
 
 /** Time is counted in beats, so a pause of this process does not count against the node. */
 const BEAT_MS = 250;

@@ -19,8 +19,9 @@ import {
   Status,
 } from '../../protocol/index.js';
 import type { HengeError } from '../base/errors.js';
+import { ENCODING_AT, EXTRAS_LENGTH_AT } from '../connection/frame-reader.js';
 import { type Cluster, Dialer } from './dialer.js';
-import { ENCODING_AT, EXTRAS_LENGTH_AT, type Line } from './line.js';
+import type { Line } from './line.js';
 import { Origins } from './origins.js';
 import { refusalOf } from './refusals.js';
 import { isInDoubt, Registration } from './registration.js';

@@ -16,8 +16,9 @@ import { Fifo } from '../base/fifo.js';
 import { eventLoop, performance } from '../base/timers.js';
 import { fullError, unreachableError, unsentError } from '../calls/response.js';
 import type { Encoded } from '../codec/codec.js';
+import { ID_AT, STATUS_AT } from '../connection/frame-reader.js';
 import { type Cluster, Dialer } from './dialer.js';
-import { ID_AT, type Line, STATUS_AT } from './line.js';
+import type { Line } from './line.js';
 import { refusalOf, tooLargeError } from './refusals.js';
 
 interface Publish {

@@ -22,7 +22,7 @@ export class Addresses {
   }
 
   get count(): number {
-    return this.#other === undefined ? 1 : 2;
+    return this.all.length;
   }
 
   get isAdvertised(): boolean {
@@ -59,15 +59,11 @@ export class Addresses {
 
   /** An attempt at this address has failed. */
   failed(address: string): void {
-    if (address === this.current) this.current = this.#other ?? address;
+    if (address === this.current) this.current = this.all.find((other) => other !== address) ?? address;
   }
 
   #prefer(address: string): void {
     this.#likeliest = address;
     this.current = address;
-  }
-
-  get #other(): string | undefined {
-    return this.all.find((address) => address !== this.current);
   }
 }

@@ -26,7 +26,7 @@ export class Drain {
 
   /** Replaces a drain under way. `ended` is called once, and never from within this call. */
   begin(ended: (isDrained: boolean) => void): void {
-    this.cancel();
+    this.end(false);
     this.#ended = ended;
     this.#untilMs = this.deadlines.steady.now() + this.msMax();
     this.pipeline.holdBack(true);
@@ -39,15 +39,11 @@ export class Drain {
     const nowMs = this.deadlines.now();
     const reserveMs = RESERVE_MS + this.pipeline.vitals.roundTrip.usualMs;
     const isUrgent = this.pipeline.waiting(false).some((call) => call.deadlineAt - nowMs < reserveMs);
-    if (this.pipeline.waiting(true).length === 0) this.#end(true);
-    else if (isUrgent || this.deadlines.steady.at(nowMs) >= this.#untilMs) this.#end(false);
+    if (this.pipeline.waiting(true).length === 0) this.end(true);
+    else if (isUrgent || this.deadlines.steady.at(nowMs) >= this.#untilMs) this.end(false);
   };
 
-  cancel(): void {
-    this.#end(false);
-  }
-
-  #end(isDrained: boolean): void {
+  end(isDrained: boolean): void {
     const ended = this.#ended;
     this.#ended = undefined;
     ended?.(isDrained);

@@ -10,8 +10,14 @@
 
 import { RESPONSE_HEADER_BYTES } from '../../protocol/index.js';
 
+/** Offsets in a response. */
+export const STATUS_AT = 4;
+export const HINTS_AT = 5;
+export const ENCODING_AT = 6;
+export const EXTRAS_LENGTH_AT = 7;
+export const ID_AT = 8;
+
 const LENGTH_BYTES = 4;
-const EXTRAS_LENGTH_AT = 7;
 const BUFFER_BYTES_MIN = 64 * 1_024;
 /** While reads fill the buffer, it doubles up to this size. Beyond it, it grows only for a frame that does not fit. */
 const BUSY_BYTES_MAX = 1_024 * 1_024;
@@ -36,15 +42,10 @@ export interface FrameSink {
   claimValue?(header: DataView): ValueSink | undefined;
 }
 
-interface Claimed {
-  readonly value: Buffer;
-  readonly take: ValueSink;
-}
-
 export class FrameReader {
   #bytes = Buffer.allocUnsafeSlow(BUFFER_BYTES_MIN);
   #view = viewOf(this.#bytes);
-  #claimed: Claimed | undefined;
+  #claimed: { readonly value: Buffer; readonly take: ValueSink } | undefined;
   /** Where the first frame begins that was not passed on. */
   #start = 0;
   /** Bytes in the claimed value, or else in the buffer. */
@@ -70,7 +71,13 @@ export class FrameReader {
    */
   read(count: number): boolean {
     this.#filled += count;
-    if (this.#claimed !== undefined) return this.#filled < this.#claimed.value.length || this.#passOn(this.#claimed);
+    if (this.#claimed !== undefined) {
+      const { value, take } = this.#claimed;
+      if (this.#filled < value.length) return true;
+      this.#claimed = undefined;
+      this.#filled = 0;
+      return take(value);
+    }
     const arrived = this.#countFrames();
     const atOnce = this.sink.framesAtOnce?.(arrived, this.#filled - this.#start) ?? arrived;
     this.hasRest = false;
@@ -130,12 +137,6 @@ export class FrameReader {
     this.#filled = this.#bytes.copy(value, 0, valueAt, to);
     this.#claimed = { value, take };
     return true;
-  }
-
-  #passOn({ value, take }: Claimed): boolean {
-    this.#claimed = undefined;
-    this.#filled = 0;
-    return take(value);
   }
 
   /** Moves what is left to the start of the buffer, or of a larger one if the read has filled it. */

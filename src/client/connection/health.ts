@@ -135,10 +135,6 @@ export class Vitals {
     return this.receivedAt <= batchedAt || this.roundTrip.lastingMs >= deadlineAt - issuedAt;
   }
 
-  onResponse(): void {
-    this.timeouts = 0;
-  }
-
   timedOut(): void {
     if (this.timeouts++ === 0) this.timeoutsSince = this.deadlines.steady.now();
   }

@@ -438,12 +438,10 @@ export class NodeLink {
     this.pipeline.refusal = () => error;
     clearTimeout(this.#retryTimer);
     this.forwarding.close();
-    this.#drain.cancel();
+    this.#drain.end(false);
     this.#spare.drop();
     this.#connection?.close(error.message);
-    this.pipeline.failAll((call, isUnsent) => {
-      return new HengeError(error.code, error.message, { maybeApplied: call.isWrite && !isUnsent });
-    });
+    this.pipeline.failAll(error);
   }
 
   #connect(): void {
@@ -544,7 +542,7 @@ export class NodeLink {
   }
 
   #dismissed(): void {
-    this.#drain.cancel();
+    this.#drain.end(false);
     const unrun = this.pipeline.detach();
     this.#spare.drop();
     this.#connection?.close(`${this.#connection.address} has ended`);
@@ -560,7 +558,7 @@ export class NodeLink {
     this.#crowdedAttempts = isCrowded ? this.#crowdedAttempts + 1 : 0;
     if (this.#misses > 0) this.options.forwarders.missed(address);
     if (!this.isUp && !this.forwarding.isThroughSeeds) this.#addresses.failed(address);
-    this.#drain.cancel();
+    this.#drain.end(false);
     this.forwarding.lost(error);
     clearTimeout(this.#retryTimer);
     this.#connection = undefined;

@@ -22,7 +22,7 @@ import {
   Status,
 } from '../../protocol/index.js';
 import { type Deadlines, SILENT_MS_MIN, SWEEP_MS } from '../base/deadlines.js';
-import type { HengeError } from '../base/errors.js';
+import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { type Begun, Call, FrameBuffer, Mark, type Reject, type Resolve } from '../calls/call.js';
 import { Refusals } from '../calls/refusals.js';
@@ -40,7 +40,7 @@ import {
 } from '../calls/response.js';
 import type { SharedReads } from '../calls/shared-reads.js';
 import { type Flushed, Flusher, HOLD_MS_MAX } from './flusher.js';
-import type { FrameSink, ValueSink } from './frame-reader.js';
+import { EXTRAS_LENGTH_AT, type FrameSink, HINTS_AT, ID_AT, STATUS_AT, type ValueSink } from './frame-reader.js';
 import { roomFor, writeDeadline, writeFollows, writeFrame } from './frame-writer.js';
 import { Vitals } from './health.js';
 import { PendingCalls } from './pending.js';
@@ -76,10 +76,6 @@ const SPARE_BUFFERS_MAX = 8;
 const SPLIT_FRAMES_MIN = 32;
 /** More responses do not wait for those of other nodes, so that the reader's buffer stays small. */
 const GATHERED_BYTES_MAX = 32 * 1_024;
-/** Offsets in a response. */
-const STATUS_AT = 4;
-const HINTS_AT = 5;
-const ID_AT = 8;
 /** The kernel may take a larger write in pieces, one in each iteration of the event loop. */
 const UPLOAD_BYTES_MIN = 16 * 1_024;
 /** A call does not wait for others if its deadline is shorter than so many iterations of the event loop. */
@@ -411,10 +407,10 @@ export class Pipeline implements FrameSink, Flushed, Sender {
   }
 
   /** Hands the batch to the connection, unless there is none or it is still writing the one before. */
-  flush(nowMs: number, renewals = this.#renewals): boolean {
+  flush(nowMs: number): boolean {
     if (this.#isFlushScheduled) this.endTick(nowMs);
     if (!this.#isWritable) return false;
-    if (renewals !== undefined) for (const { beforeWrite } of renewals.values()) beforeWrite?.();
+    if (this.#renewals !== undefined) for (const { beforeWrite } of this.#renewals.values()) beforeWrite?.();
     this.#renewals = undefined;
     if ((this.#batchFeatures & ~this.features) !== 0 && this.#refuseUnsupported()) this.#rewrite();
     this.#batchFeatures = REQUIRED_FEATURES;
@@ -457,9 +453,9 @@ export class Pipeline implements FrameSink, Flushed, Sender {
   flushRenewals(nowMs: number): void {
     const renewals = this.#renewals;
     if (renewals === undefined || !this.#isWritable) return;
-    const calls = this.#open(false).every((call) => renewals.has(call)) ? [] : this.#withdrawBatch();
+    const calls = this.#open(false).every((call) => renewals.has(call)) ? [] : this.#takeBatch();
     for (const call of calls) if (renewals.has(call)) this.#admit(call);
-    this.flush(nowMs, renewals);
+    this.flush(nowMs);
     for (const call of calls) if (!renewals.has(call)) this.#admit(call);
   }
 
@@ -502,14 +498,8 @@ export class Pipeline implements FrameSink, Flushed, Sender {
 
   /** Removes and returns the calls that were never handed to a connection. */
   withdraw(): Call[] {
-    return [...this.#withdrawBatch(), ...this.window.withdraw()];
-  }
-
-  #withdrawBatch(): Call[] {
     this.#renewals = undefined;
-    const calls = this.#take(false);
-    this.#dropBatch();
-    return calls;
+    return [...this.#takeBatch(), ...this.window.withdraw()];
   }
 
   /** Handles a complete response. Hot path: allocates only what readResult does. */
@@ -524,7 +514,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     if (call.doubt !== undefined && call.is(Mark.HAS_PARTS)) noteFirstResponse(call, bytes.subarray(at, end));
     this.#release(call, true);
     if (call.isSettled) return true;
-    this.vitals.onResponse();
+    this.vitals.timeouts = 0;
     if (isRefusal) {
       this.#hasRedirected ||= status === Status.MOVED;
       call.detach();
@@ -568,7 +558,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
       if (call.pacing !== undefined) this.window.delivered(call, RESPONSE_HEADER_BYTES + value.length);
       this.#release(call, true);
       if (call.isSettled) return true;
-      this.vitals.onResponse();
+      this.vitals.timeouts = 0;
       call.succeed(value);
       return true;
     };
@@ -679,15 +669,16 @@ export class Pipeline implements FrameSink, Flushed, Sender {
   }
 
   /** Fails every call, sent or not. */
-  failAll(errorFor: (call: Call, isUnsent: boolean) => HengeError): void {
-    for (const call of this.#pending.calls) call?.fail(errorFor(call, this.isUnsent(call)));
+  failAll({ code, message }: HengeError): void {
+    for (const call of this.#pending.calls)
+      call?.fail(new HengeError(code, message, { maybeApplied: call.isWrite && !this.isUnsent(call) }));
     this.#take(true);
-    for (const call of this.withdraw()) call.fail(errorFor(call, true));
+    for (const call of this.withdraw()) call.fail(new HengeError(code, message));
   }
 
   #takeOther(id: number, bytes: Buffer, at: number, end: number): boolean {
     if (id !== 0) return id === REPORT_ID;
-    const valueAt = at + RESPONSE_HEADER_BYTES + (bytes[at + 7] as number);
+    const valueAt = at + RESPONSE_HEADER_BYTES + (bytes[at + EXTRAS_LENGTH_AT] as number);
     if (valueAt <= end) this.events.pushed(bytes.subarray(at, end));
     if (((bytes[at + HINTS_AT] as number) & Hint.FAREWELL) !== 0) this.events.dismissed();
     return valueAt <= end;
@@ -737,17 +728,17 @@ export class Pipeline implements FrameSink, Flushed, Sender {
 
   /** Writes the batch again, without calls that were given up. */
   #rewrite(): void {
-    const calls = this.#take(false);
-    this.#dropBatch();
-    for (const call of calls) this.#admit(call);
+    for (const call of this.#takeBatch()) this.#admit(call);
   }
 
-  #dropBatch(): void {
+  #takeBatch(): Call[] {
+    const calls = this.#take(false);
     this.#openLevels.length = 0;
     this.#parts = [];
     this.#batchBytes = 0;
     this.#batchStart = this.#buffer.end;
     this.#batchSequence = this.#sequence;
+    return calls;
   }
 
   #nextBuffer(room: number): void {

@@ -6,6 +6,7 @@
  * is cut to a part of the deadline, as in Facebook's variant of CoDel ("Fail at Scale", Maurer, 2015).
  */
 
+import type { Vitals } from '../health.js';
 import { MEDIUM_BYTES, Size, sizeOfLane, type Ticket } from './ticket.js';
 import { BULK_QUEUE_MS, distanceOf, SHORT_QUEUE_MS, WindowSize } from './window-size.js';
 
@@ -29,13 +30,6 @@ const QUEUE_SHARE = { small: 1 / 2, large: 1 / 4 };
 
 /** Waiting doubles the processor time of a tiny call, and few calls are smaller and could pass it. */
 const FIRST_BYTES: Readonly<Record<number, number>> = { [Size.TINY]: 10_000_000, [Size.SMALL]: 256 * 1_024 };
-
-/** When a response came: by the steady clock, and in real time. See Delivery for `iterationMs`. */
-interface Arrival {
-  readonly receivedAt: number;
-  readonly nowMs: number;
-  readonly iterationMs: number;
-}
 
 export class Lane {
   readonly size: WindowSize;
@@ -99,8 +93,8 @@ export class Lane {
     );
   }
 
-  /** The request has got its result, of so many bytes with itself. */
-  measure(ticket: Ticket<Lane>, bytes: number, { receivedAt, nowMs, iterationMs }: Arrival): void {
+  /** The request has got its result, of so many bytes with itself. See Delivery for `iterationMs`. */
+  measure(ticket: Ticket<Lane>, bytes: number, { receivedAt, silentSince: nowMs }: Vitals, iterationMs: number): void {
     const { call, deadlineMs } = ticket;
     const slowMs = SLOW.share * deadlineMs;
     this.#slowSince = receivedAt - call.batchedAt > slowMs ? Math.min(this.#slowSince, receivedAt) : Infinity;

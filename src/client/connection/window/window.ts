@@ -178,7 +178,7 @@ export class Window {
       bulk.progressAt = realMs;
     this.#passedAt = Math.max(this.#passedAt, call.batchedAt);
     if (wasDeferred) ticket.lane.deferredAt = realMs;
-    ticket.lane.measure(ticket, bytes, { receivedAt, nowMs: realMs, iterationMs: this.deadlines.slowIterationMs });
+    ticket.lane.measure(ticket, bytes, this.sender.vitals, this.deadlines.slowIterationMs);
     this.isOverloaded ||= ticket.lane.isCongested(realMs);
   }
 
