@@ -16,7 +16,7 @@ interface Codec {
 
 const SAMPLES = 50;
 const OURS: Codec = {
-  write: (value) => pack(value, 'compact', undefined).bytes,
+  write: (value) => pack(value, 'compact', undefined, Number.POSITIVE_INFINITY).bytes,
   read: (bytes) => decodeValue(Encoding.MSGPACK, bytes, 0, bytes.length),
 };
 const THEIRS = Object.entries({ records: { bundleStrings: true }, maps: { useRecords: false } }).map(

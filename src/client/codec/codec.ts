@@ -10,7 +10,7 @@ import { types } from 'node:util';
 import { Encoding } from '../../protocol/index.js';
 import { HengeError, wrongArgument } from '../base/errors.js';
 import type { Classes } from './classes.js';
-import { decompress, decompressSoon, isTooLarge } from './compression.js';
+import { decompress, decompressSoon } from './compression.js';
 import { envelopeBytesOf, type Tagging } from './envelope.js';
 import { hasToJson } from './msgpack/built-ins.js';
 import { unmark } from './msgpack/marks.js';
@@ -82,25 +82,12 @@ export function kindOf(value: unknown, { classes }: ValueSettings): number {
  */
 export function encodeValue(value: unknown, settings: ValueSettings): Encoded {
   const encoding = kindOf(value, settings);
-  if (encoding === Encoding.MSGPACK) return packValue(value, settings);
+  if (encoding === Encoding.MSGPACK) return pack(value, settings.messagePack, settings.classes, USUAL_VALUE_BYTES_MAX);
   if (encoding === Encoding.BYTES) return { encoding, bytes: value as Uint8Array };
   if (encoding === Encoding.UTF8) return { encoding, bytes: Buffer.from(value as string) };
   const bytes = Buffer.allocUnsafe(INTEGER_BYTES);
   bytes.writeBigInt64LE(BigInt(value as number | bigint));
   return { encoding, bytes };
-}
-
-function packValue(value: unknown, { messagePack, classes }: ValueSettings): Encoded {
-  let packed = pack(value, messagePack, classes);
-  // A bundled string takes a byte and a part more, and -0 as a float two bytes more than its mark. Neither must be the
-  // reason that a value is refused.
-  if (packed.bytes.length > USUAL_VALUE_BYTES_MAX && messagePack !== 'strict') {
-    const mayShrink = packed.surplusBytes > 0 || isTooLarge(Encoding.MSGPACK, packed.bytes);
-    if (mayShrink) packed = pack(value, 'unbundled', classes);
-  }
-  // Nodes give MSGPACK to Redis clients and refuse them MARKED, which every release reads with or without marks.
-  const isMarked = packed.hasMarks || (packed.hasPrivateParts && messagePack === 'plain');
-  return { encoding: isMarked ? Encoding.MARKED : Encoding.MSGPACK, bytes: packed.bytes };
 }
 
 /** Adds the time until which a value is fresh (milliseconds since 1970). From then on the value is stale. */

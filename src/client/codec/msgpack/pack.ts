@@ -8,9 +8,11 @@
  */
 
 import { types } from 'node:util';
+import { Encoding } from '../../../protocol/index.js';
 import { shown } from '../../base/arguments.js';
 import { wrongArgument } from '../../base/errors.js';
 import type { Classes } from '../classes.js';
+import { isTooLarge } from '../compression.js';
 import { checkContent, hasToJson, isPlainObject, type ObjectKind, objectKindOf, tagOf } from './built-ins.js';
 import { ARRAY_BUFFER_CODE, DATA_VIEW_CODE, Extension, Token, TYPED_ARRAYS } from './format.js';
 import { MARK, type MarkKind } from './marks.js';
@@ -32,24 +34,14 @@ export type MessagePackForm = 'compact' | 'plain' | 'strict';
 /** `unbundled`: the compact form without records and bundles, which is sometimes the smallest. */
 type Form = MessagePackForm | 'unbundled';
 
-export interface Packed {
-  /** Valid until the next value is packed. */
-  readonly bytes: Buffer;
-  readonly hasMarks: boolean;
-  /** Some part is one that standard MessagePack cannot express. Records and bundles do not count. */
-  readonly hasPrivateParts: boolean;
-  /** See Writer.surplusBytes. */
-  readonly surplusBytes: number;
-}
-
 /** Packers that are not in use. A value's toJSON may store another value, which then needs a packer of its own. */
 const idle: Packer[] = [];
 
-/** @throws HengeError INVALID_ARGUMENT */
-export function pack(value: unknown, form: Form, classes: Classes | undefined): Packed {
+/** The bytes are valid until the next value is packed. @throws HengeError INVALID_ARGUMENT */
+export function pack(value: unknown, form: MessagePackForm, classes: Classes | undefined, usualBytesMax: number) {
   const packer = idle.pop() ?? new Packer();
   try {
-    return packer.pack(value, form, classes);
+    return packer.pack(value, form, classes, usualBytesMax);
   } finally {
     packer.release();
     if (idle.length === 0) idle.push(packer);
@@ -61,6 +53,7 @@ class Packer {
   #classes: Classes | undefined;
   #form: Form = 'compact';
   #hasMarks = false;
+  /** Some part is one that standard MessagePack cannot express. Records and bundles do not count. */
   #hasPrivateParts = false;
   /** The keys that lead to the current part. Only the strict form keeps them. */
   #path: (string | number)[] | undefined;
@@ -70,8 +63,21 @@ class Packer {
   readonly #open: (object | undefined)[] = [];
   #openCount = 0;
 
-  pack(value: unknown, form: Form, classes: Classes | undefined): Packed {
+  pack(value: unknown, form: MessagePackForm, classes: Classes | undefined, usualBytesMax: number) {
     this.#classes = classes?.isEmpty ? undefined : classes;
+    let bytes = this.#write(value, form);
+    // A bundled string takes a byte and a part more, and -0 as a float two bytes more than its mark. Neither must be
+    // the reason that a value is refused.
+    if (bytes.length > usualBytesMax && form !== 'strict') {
+      const mayShrink = this.#writer.surplusBytes > 0 || isTooLarge(Encoding.MSGPACK, bytes);
+      if (mayShrink) bytes = this.#write(value, 'unbundled');
+    }
+    // Nodes give MSGPACK to Redis clients and refuse them MARKED, which every release reads with or without marks.
+    const isMarked = this.#hasMarks || (this.#hasPrivateParts && form === 'plain');
+    return { encoding: isMarked ? Encoding.MARKED : Encoding.MSGPACK, bytes };
+  }
+
+  #write(value: unknown, form: Form): Buffer {
     this.#form = form;
     this.#hasMarks = false;
     this.#hasPrivateParts = false;
@@ -79,12 +85,7 @@ class Packer {
     this.#leniency = 0;
     this.#writer.begin(form === 'compact');
     this.#value(value, 0);
-    return {
-      bytes: this.#writer.end(),
-      hasMarks: this.#hasMarks,
-      hasPrivateParts: this.#hasPrivateParts,
-      surplusBytes: this.#writer.surplusBytes,
-    };
+    return this.#writer.end();
   }
 
   /** An idle packer holds neither the caller's objects nor a large buffer. */
