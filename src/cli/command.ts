@@ -7,8 +7,7 @@
  */
 import { existsSync } from 'node:fs';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { FORWARD_MODES, type ForwardMode } from '../client/connection/forward-mode.js';
-import { locationOf } from '../client/connection/seeds.js';
+import { FORWARD_MODES, type ForwardMode, locationOf } from '../client/connection/seeds.js';
 import { readVariables, VARIABLES, type Variables, variableValue } from '../client/environment.js';
 import { harmless, printableOutput } from '../formats/printable.js';
 import { parseSize, parseDuration as parseTime, sizeAdvice, ungrouped, unitAdvice } from '../formats/units.js';

@@ -7,9 +7,8 @@ import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { readText } from '../system/text-files.js';
 import { wrongArgument } from './base/errors.js';
-import { FORWARD_MODES } from './connection/forward-mode.js';
 import { dialOf, type TlsOptions } from './connection/secure.js';
-import { locationOf } from './connection/seeds.js';
+import { FORWARD_MODES, locationOf } from './connection/seeds.js';
 import type { ConnectOptions } from './options.js';
 import { parseAddressMap } from './routing/address-map.js';
 

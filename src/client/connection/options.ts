@@ -4,9 +4,8 @@ import { checkOptions, parseCount, shown, warnOfSurplus } from '../base/argument
 import { wrongArgument } from '../base/errors.js';
 import { parseDeadline } from '../base/times.js';
 import { Credentials } from './credentials.js';
-import { FORWARD_MODES, type ForwardMode } from './forward-mode.js';
 import { dialOf, type TlsOptions } from './secure.js';
-import { type ClusterLocation, locationIn } from './seeds.js';
+import { type ClusterLocation, FORWARD_MODES, type ForwardMode, locationOf, SEEDS_DEFAULT } from './seeds.js';
 
 export interface ConnectionOptions {
   /** Seeds, user and password in one text: 'henge://user:password@a:7411,b:7411', or 'henges://...' for TLS. */
@@ -69,7 +68,9 @@ const TEXT_BYTES_MAX = 255;
 
 /** @throws HengeError INVALID_ARGUMENT */
 export function connectionSettingsOf(options: ConnectionOptions) {
-  const location = locationIn(options);
+  if (options.url !== undefined && options.seeds !== undefined) throw wrongArgument('give url or seeds, not both');
+  const location = locationOf(options.url ?? options.seeds ?? SEEDS_DEFAULT);
+  if (location.isSecure && options.tls === false) throw wrongArgument('henges:// asks for TLS, but tls is false');
   const forward = parseChoice('forward', options.forward, FORWARD_MODES, "'auto', 'always' or 'never'");
   const hashTags = parseChoice('hashTags', options.hashTags, [true, false], 'true or false');
   return {

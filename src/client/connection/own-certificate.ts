@@ -12,13 +12,10 @@ export const chainIn = (pem: string): X509Certificate[] =>
 /** OpenSSL needs the key's certificate first. A chain that has none is left for OpenSSL to judge. */
 export function ownFirst(cert: string, key: string): string {
   const blocks: string[] = cert.match(CERTIFICATE) ?? [];
-  const at = ownIndex(chainIn(cert), key);
-  return at <= 0 ? cert : [...blocks.splice(at, 1), ...blocks, ''].join('\n');
-}
-
-function ownIndex(chain: readonly X509Certificate[], key: string): number {
+  const chain = chainIn(cert);
   const privateKey = crypto().createPrivateKey(key);
-  return chain.findIndex((one) => one.checkPrivateKey(privateKey));
+  const at = chain.findIndex((one) => one.checkPrivateKey(privateKey));
+  return at <= 0 ? cert : [...blocks.splice(at, 1), ...blocks, ''].join('\n');
 }
 
 /** Whether the first certificate of this chain, or its issuer there, lacks the usage "client auth". */

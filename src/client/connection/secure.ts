@@ -158,11 +158,9 @@ export function tlsFailureOf(error: NodeJS.ErrnoException): string | undefined {
   if (code.includes('ALERT_UNSUPPORTED_CERTIFICATE')) {
     return `the node refuses this client's certificate (tls.cert): it or its issuer lacks the usage "client auth"`;
   }
-  if (/ALERT_(UNKNOWN_CA|BAD_CERTIFICATE|CERTIFICATE_|DECRYPT_ERROR)/.test(code)) {
-    return `the node refuses this client's certificate (tls.cert): ${code
-      .replace(/.*ALERT_/, '')
-      .replaceAll('_', ' ')
-      .toLowerCase()}`;
+  const alert = /ALERT_((UNKNOWN_CA|BAD_CERTIFICATE|CERTIFICATE_|DECRYPT_ERROR).*)/.exec(code)?.[1];
+  if (alert !== undefined) {
+    return `the node refuses this client's certificate (tls.cert): ${alert.replaceAll('_', ' ').toLowerCase()}`;
   }
   if (/^(SELF_SIGNED|UNABLE_TO|DEPTH_ZERO)/.test(code)) {
     return `no authority that this client trusts (tls.ca) has signed the node's certificate: ${message}`;

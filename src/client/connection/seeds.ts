@@ -8,12 +8,19 @@ import { isIPv6 } from 'node:net';
 import { endpointOf } from '../base/address.js';
 import { shown } from '../base/arguments.js';
 import { wrongArgument } from '../base/errors.js';
-import { FORWARD_MODES, type ForwardMode } from './forward-mode.js';
 
 export const SEEDS_DEFAULT = '127.0.0.1:7411';
 const PORT_DEFAULT = 7411;
 const SCHEME = /^\s*([a-z][a-z0-9+.-]*):\/\//i;
 const EXAMPLE = 'henge://user:password@10.0.0.1:7411,10.0.0.2:7411';
+
+export const FORWARD_MODES = ['auto', 'always', 'never'] as const;
+
+/**
+ * When a seed forwards requests to other members: for members that the client cannot reach ('auto'), for all members
+ * ('always'), or for none ('never').
+ */
+export type ForwardMode = (typeof FORWARD_MODES)[number];
 
 export interface ClusterLocation {
   /** Each as 'HOST:PORT' or 'unix:/path'. */
@@ -26,20 +33,6 @@ export interface ClusterLocation {
   readonly forward?: ForwardMode | undefined;
   /** Likewise, `?hashTags=false`. */
   readonly hashTags?: boolean | undefined;
-}
-
-interface LocationOptions {
-  readonly url?: string | undefined;
-  readonly seeds?: string | readonly string[] | undefined;
-  readonly tls?: unknown;
-}
-
-/** The location in a client's options. @throws HengeError INVALID_ARGUMENT */
-export function locationIn({ url, seeds, tls }: LocationOptions): ClusterLocation {
-  if (url !== undefined && seeds !== undefined) throw wrongArgument('give url or seeds, not both');
-  const location = locationOf(url ?? seeds ?? SEEDS_DEFAULT);
-  if (location.isSecure && tls === false) throw wrongArgument('henges:// asks for TLS, but tls is false');
-  return location;
 }
 
 export const isUrl = (value: unknown): value is `${string}://${string}` =>
