@@ -19,7 +19,6 @@ import {
   requestFrame,
   saltedPassword,
   type UserChallenge,
-  type UserHello,
   userHello,
 } from '../../protocol/index.js';
 import type { Binding } from './binding.js';
@@ -49,7 +48,7 @@ export interface Welcome extends HelloResponse {
  */
 export function* introduce(self: Introduction): Generator<Buffer, Welcome | string, ResponseFrame> {
   const { role, name, credentials, binding } = self;
-  const hello = credentials?.hello();
+  const hello = credentials && { nonce: freshNonce(), user: credentials.user };
   const [extras, key] = [helloExtras(role), Buffer.from(name)];
   const value = hello === undefined ? Buffer.alloc(0) : userHello(hello);
   let response = yield requestFrame({ opcode: Opcode.HELLO, id: HELLO_ID, extras, key, value });
@@ -85,13 +84,9 @@ export class Credentials {
   #salted: { readonly salt: Buffer; readonly iterations: number; readonly password: Buffer } | undefined;
 
   constructor(
-    private readonly user: string,
+    readonly user: string,
     private readonly password: string,
   ) {}
-
-  hello(): UserHello {
-    return { nonce: freshNonce(), user: this.user };
-  }
 
   saltedBy({ salt, iterations }: UserChallenge): Buffer {
     if (this.#salted?.iterations !== iterations || !this.#salted.salt.equals(salt)) {

@@ -59,11 +59,6 @@ export class Vitals {
     this.#ignored = undefined;
   }
 
-  beginOwing(realMs: number): void {
-    this.silentSince = realMs;
-    this.owingSince = this.deadlines.steady.at(realMs);
-  }
-
   beginAbsence(): void {
     this.#absence = { since: this.deadlines.steady.now(), realSince: this.deadlines.now(), failedMs: 0 };
   }
@@ -96,8 +91,12 @@ export class Vitals {
     return nowMs - Math.max(this.receivedAt, this.owingSince);
   }
 
-  /** A batch is handed to the socket. */
-  sent(realMs: number): void {
+  /** A batch is handed to the socket, while the node owes so many responses. */
+  sent(realMs: number, owed: number): void {
+    if (owed === 0) {
+      this.silentSince = realMs;
+      this.owingSince = this.deadlines.steady.at(realMs);
+    }
     if (this.timedId !== 0) this.#timedAt ??= this.deadlines.steady.at(realMs);
   }
 

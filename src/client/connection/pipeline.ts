@@ -243,7 +243,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     });
     const call = new Call(draft, this.#clockMs + draft.deadlineMs, buffer, resolve, reject);
     draft.tracker?.attach(call);
-    if (this.#passesWindow(call, draft, bytes)) this.#commit(call, id, bytes);
+    if (this.#passesWindow(call, draft, bytes)) this.#commit(call, id);
     if (isRenewal(draft)) this.#renewals = (this.#renewals ?? new Map()).set(call, { result: promise });
     shared?.add(call);
     if (begun !== undefined) begun(call);
@@ -311,7 +311,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     buffer.view.setInt32(buffer.end + 8, id, true);
     writeDeadline(buffer.view, buffer.end, Math.max(1, this.deadlines.msLeft(call.deadlineAt, nowMs)));
     call.buffer = buffer;
-    this.#commit(call, id, call.bytes);
+    this.#commit(call, id);
     call.reportCallers();
   }
 
@@ -331,12 +331,10 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     return nowMs;
   }
 
-  #commit(call: Call, id: number, bytes: number): void {
+  #commit(call: Call, id: number): void {
     const buffer = call.buffer;
     call.id = id;
-    call.pipeline = this;
     call.start = buffer.end;
-    call.bytes = bytes;
     if ((call.marks & Mark.NEEDS_ORDER) !== 0 && !this.#follow(call)) return;
     if ((call.marks & Mark.HAS_FIRST_TRY) !== 0) this.#batchFeatures |= Feature.REPEATS;
     if ((call.marks & (Mark.MUST_LAST | Mark.OF_LOCK)) !== 0) this.#openLevels.push(call);
@@ -418,8 +416,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     if (this.#openLevels.length > 0) this.events.levelsDue(this.#openLevels.splice(0));
     const hasCalls = this.#batchBytes > 0;
     if (hasCalls && nowMs - this.#batchBeganAt > SWEEP_MS) this.#updateDeadlines(nowMs);
-    if (this.#owed === 0) this.vitals.beginOwing(nowMs);
-    this.vitals.sent(nowMs);
+    this.vitals.sent(nowMs, this.#owed);
     this.#isUploading = this.#batchBytes >= UPLOAD_BYTES_MIN;
     const parts = this.#parts;
     if (this.#reports.bytes > 0) parts.unshift(this.#reports.take());

@@ -14,15 +14,13 @@ export type ObjectKind =
 const PRIVATE_FIELD =
   /\.#[\p{ID_Start}_$]|[\n;{]\s*#[\p{ID_Start}_$][\w$]*\s*[=;}]|_class_?private_?field|__private[GA]/iu;
 
+/** Objects that deliver data later. Their properties are only their internal state. */
 const SOURCE_REFUSALS = {
   promise: 'a promise cannot be stored: await it first',
   stream: 'a stream cannot be stored as a value: use setStream, or read it into a Buffer first',
   body: 'a Blob, Request or Response cannot be stored: pass its stream to setStream, or read it into a Buffer first',
   iterator: 'an iterator cannot be stored: read it into an array first, or use setStream if it yields bytes',
 };
-
-/** Objects that deliver data later. Their properties are only their internal state. */
-type SourceKind = keyof typeof SOURCE_REFUSALS;
 
 export function isPlainObject(value: unknown): value is Record<string, unknown> {
   if (typeof value !== 'object' || value === null) return false;
@@ -86,7 +84,7 @@ export function checkContent(value: object): void {
 }
 
 /** Goes by methods, since libraries have streams and promises of their own. */
-function sourceKindOf(value: object, tag: string): SourceKind | undefined {
+function sourceKindOf(value: object, tag: string): keyof typeof SOURCE_REFUSALS | undefined {
   const members = value as Record<string, unknown>;
   if (typeof members.then === 'function') return 'promise';
   if (typeof members.pipe === 'function' && typeof members.on === 'function') return 'stream';

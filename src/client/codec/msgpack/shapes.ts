@@ -18,9 +18,6 @@ export interface Source {
   read(): unknown;
 }
 
-/** Assigning to `__proto__` would set the object's prototype. Henge's clients write that key within a mark. */
-export const safeKey = (key: string): string => (key === '__proto__' ? '__proto_' : key);
-
 export class Shape {
   static #mayGenerate = true;
   make: (source: Source) => object = this.#makeByLoop;

@@ -8,7 +8,7 @@
 import { decodeText } from '../text.js';
 import { extensionOf, taggedOf } from './extensions.js';
 import { Extension, RECORD_KEYS_MAX, Token } from './format.js';
-import { Shape, ShapeCache, safeKey } from './shapes.js';
+import { Shape, ShapeCache } from './shapes.js';
 import { shortTextOf } from './text.js';
 
 const NO_BYTES: Buffer = Buffer.alloc(0);
@@ -187,14 +187,12 @@ class Reader {
   #readShape(): Shape {
     const from = this.#at;
     const isInline = this.#skipInlineKeys();
-    let shape = isInline ? this.#cache.find(this.#bytes, from, this.#at) : undefined;
-    if (shape === undefined) {
-      this.#at = from;
-      const keys = (this.read() as unknown[]).map(keyOf);
-      if (!Array.isArray(keys)) throw new TypeError('a record has no keys');
-      shape = isInline ? this.#cache.add(keys, this.#bytes.subarray(from, this.#at)) : new Shape(keys);
-    }
-    return shape;
+    const known = isInline ? this.#cache.find(this.#bytes, from, this.#at) : undefined;
+    if (known !== undefined) return known;
+    this.#at = from;
+    const keys = (this.read() as unknown[]).map(keyOf);
+    if (!Array.isArray(keys)) throw new TypeError('a record has no keys');
+    return isInline ? this.#cache.add(keys, this.#bytes.subarray(from, this.#at)) : new Shape(keys);
   }
 
   /** Skips an array of strings. False: it holds something else, such as strings of a bundle. */
@@ -242,7 +240,8 @@ const isString = (token: number): boolean =>
   (token & 0xe0) === Token.FIXSTR || (token >= Token.STR8 && token < Token.ARRAY16);
 
 function keyOf(key: unknown): string {
-  if (typeof key === 'string') return safeKey(key);
+  // Assigning to `__proto__` would set the object's prototype. Henge's clients write that key within a mark.
+  if (typeof key === 'string') return key === '__proto__' ? '__proto_' : key;
   if (typeof key === 'object' && key !== null) throw new TypeError('a key is an object');
   return String(key);
 }

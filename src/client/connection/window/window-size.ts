@@ -85,10 +85,8 @@ export class WindowSize {
   #bestBytesPerMs = 0;
   #receivedAt = 0;
 
-  readonly #firstBytes: number;
-
-  constructor(firstBytes = BYTES_FIRST) {
-    this.bytes = this.#firstBytes = firstBytes;
+  constructor(private readonly firstBytes = BYTES_FIRST) {
+    this.bytes = firstBytes;
   }
 
   /** The lane begins after a pause, and forgets what a wider link has allowed. */
@@ -101,7 +99,7 @@ export class WindowSize {
     this.roundTripMs = Math.floor(Math.min(roundTripMs, this.baseMs));
     // Beside an overloaded lane the round trip may be that lane's queue.
     const distanceMs = isBesideOverload ? 0 : distanceOf(this.roundTripMs);
-    this.bytes = Math.min(this.bytes, this.#firstBytes + distanceMs * BYTES_FIRST_PER_MS);
+    this.bytes = Math.min(this.bytes, this.firstBytes + distanceMs * BYTES_FIRST_PER_MS);
   }
 
   /**

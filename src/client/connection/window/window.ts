@@ -297,12 +297,8 @@ export class Window {
   }
 
   #laneOf({ laneId, bulk, call }: Ticket<Lane>): Lane {
-    let lane = this.#lanes.get(laneId);
-    if (lane === undefined) {
-      lane = new Lane(laneId, bulk !== undefined, !call.isServedAtOnce);
-      this.#lanes.set(laneId, lane);
-    }
-    return lane;
+    const lane = this.#lanes.get(laneId);
+    return lane ?? this.#lanes.getOrInsert(laneId, new Lane(laneId, bulk !== undefined, !call.isServedAtOnce));
   }
 
   #move(ticket: Ticket<Lane>, lane: Lane): void {
