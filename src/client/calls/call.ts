@@ -154,7 +154,7 @@ export interface CallTracker {
   /** The write's whole deadline. It may have spent much of that in the queue. */
   readonly deadlineMs?: number;
   /** Later writes wait for it that could run without the key's absent copies. */
-  readonly isInTheWay: boolean;
+  readonly isInTheWay?: boolean;
   readonly isBehindWrite?: boolean;
   /** The request that the node must have run before this one. Null: that one has failed, and is owed. */
   readonly follows?: Call | null | undefined;

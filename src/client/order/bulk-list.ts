@@ -9,7 +9,6 @@ import { runningHashOf } from '../base/key-hash.js';
 import type { Bulk } from '../calls/call.js';
 import type { CallTime } from './call-time.js';
 import { idOf } from './key-table.js';
-import type { OwedList } from './owed-lists.js';
 import type { ItemList, UnsentItems } from './unsent-items.js';
 
 /** A batch takes at least so long to draft and to decode. */
@@ -45,12 +44,12 @@ interface Drafting {
   readonly unsentReads: UnsentItems;
   readonly isCrowded: boolean;
   readonly router: { readonly now: number; readonly quickestMs: number };
-  readonly ledger: { enterList(list: OwedList): void };
+  readonly ledger: { enterList(list: BulkList): void };
   hasWriteBefore(sequence: number): boolean;
   owe(key: Key, time: CallTime, flags: number): void;
 }
 
-export class BulkList<I = unknown, R = unknown> implements ItemList, OwedList {
+export class BulkList<I = unknown, R = unknown> implements ItemList {
   /** The call has failed, and its unsent items are keys that are owed. */
   isOwed = false;
   #next = 0;
@@ -59,7 +58,7 @@ export class BulkList<I = unknown, R = unknown> implements ItemList, OwedList {
   #prefixHash: number | undefined;
   /** The results of the items that were sent ahead of their batch. */
   #ahead: Map<number, Promise<R> | undefined> | undefined;
-  readonly #onEnd: (() => void)[] = [];
+  #ended: PromiseWithResolvers<void> | undefined;
 
   constructor(
     private readonly drafting: Drafting,
@@ -113,14 +112,16 @@ export class BulkList<I = unknown, R = unknown> implements ItemList, OwedList {
     this.listed = { ...this.listed, items, keyOf: (key) => key };
     this.isOwed = true;
     this.#enter(true);
-    this.#wake();
+    this.#ended?.resolve();
     this.drafting.ledger.enterList(this);
   }
 
+  /** The number of items that are no debts yet. */
   get rest(): number {
     return this.length - this.#next;
   }
 
+  /** Also notes the time at which the writes before the list have ended. */
   oweNext(count: number): void {
     const isTimed = this.madeAt < Number.POSITIVE_INFINITY || count >= this.rest;
     if (!isTimed && !this.drafting.hasWriteBefore(this.sequence)) this.madeAt = this.drafting.router.now;
@@ -131,6 +132,7 @@ export class BulkList<I = unknown, R = unknown> implements ItemList, OwedList {
     if (this.rest === 0) this.#end();
   }
 
+  /** Ends the list, and returns the keys of its rest. */
   giveUp(): Key[] {
     const keys: Key[] = [];
     for (; this.rest > 0; this.#next++) {
@@ -204,7 +206,8 @@ export class BulkList<I = unknown, R = unknown> implements ItemList, OwedList {
 
   /** Resolves when no item is unsent, or the call has failed. */
   ended(): Promise<void> {
-    return new Promise((resolve) => this.#onEnd.push(resolve));
+    this.#ended ??= Promise.withResolvers();
+    return this.#ended.promise;
   }
 
   get #unsent(): UnsentItems {
@@ -222,11 +225,7 @@ export class BulkList<I = unknown, R = unknown> implements ItemList, OwedList {
   #end(): void {
     if (!this.drafting.lists.delete(this)) return;
     this.#unsent.delete(this);
-    this.#wake();
-  }
-
-  #wake(): void {
-    for (const resolve of this.#onEnd.splice(0)) resolve();
+    this.#ended?.resolve();
   }
 
   sendAhead(at: number): void {

@@ -25,7 +25,8 @@ export class Clear {
   progressAt: number;
   /** A write waits for it, or a read at `quorum`. */
   holdsOrderedCall = false;
-  #beganAt = Number.POSITIVE_INFINITY;
+  /** When the earlier calls had ended, and it was sent. */
+  beganAt = Number.POSITIVE_INFINITY;
 
   constructor(
     private readonly router: RequestRouter,
@@ -39,15 +40,10 @@ export class Clear {
     this.steadySinceMs = router.steadyAt(this.progressAt);
   }
 
-  /** The earlier calls have ended, and it is sent. */
-  begin(): void {
-    this.#beganAt = this.router.now;
-  }
-
   /** Whether a read behind it could still get a fill lease. */
   leavesTimeForLease(key: Key, { msLeft, deadlineMs }: Record<'msLeft' | 'deadlineMs', number>): boolean {
     const { router } = this;
-    if (router.now - this.#beganAt >= stalledMsOf(router, key)) return false;
+    if (router.now - this.beganAt >= stalledMsOf(router, key)) return false;
     return msLeft > Math.min(STALLED_MS + router.roundTripMsOf(key), deadlineMs / 2);
   }
 }

@@ -17,11 +17,12 @@ import { HengeError } from '../base/errors.js';
 import { Fifo } from '../base/fifo.js';
 import type { Key } from '../base/key.js';
 import type { Draft } from '../calls/request.js';
+import type { BulkList } from './bulk-list.js';
 import type { CallTime } from './call-time.js';
 import { HeldCalls, type HeldParts } from './held-calls.js';
 import { DELETE_SIGNATURE, type Debt, NO_WRITE, Place } from './place.js';
 
-/** Has all keys with debts. */
+/** Has all keys with debts, and the bulk calls whose unsent items are owed (writing/late-deletes.ts). */
 export interface Ledger {
   /** See writing/stray-writes.ts. */
   readonly strays: { has(key: Key): boolean; add(key: Key): void };
@@ -29,6 +30,7 @@ export interface Ledger {
   takes(error: unknown): boolean;
   /** For a key's first debt. False: it was given up at once. */
   enter(queue: Debts): boolean;
+  enterList(list: BulkList): void;
   /** The key's last debt is paid. */
   leave(queue: Debts): void;
   /** The late delete, if the key's leader can take it now. */

@@ -9,7 +9,7 @@ import { Opcode, RequestFlag } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
 import { Fifo } from '../base/fifo.js';
 import type { Key } from '../base/key.js';
-import { type Call, Mark } from '../calls/call.js';
+import { type Call, Mark, ReadFlag, ResultKind } from '../calls/call.js';
 import type { Draft } from '../calls/request.js';
 import { requestError } from '../calls/request-error.js';
 import { deadlineError } from '../calls/response.js';
@@ -17,7 +17,6 @@ import type { RequestRouter } from '../routing/request-router.js';
 import { type Clear, clearBefore } from './clears.js';
 import { HOLDS, type Hold, lateError, stopsDeadlines } from './holds.js';
 import { type Ahead, type Debt, isBlind, NO_WRITE, needsCopies, type Place, type RequestKind } from './place.js';
-import { isOrdinaryRead, seesTouches } from './reads-behind.js';
 import { StartedWrites } from './started-writes.js';
 
 /** Hands writes to the request router. */
@@ -72,6 +71,7 @@ export abstract class HeldCalls extends StartedWrites {
   abstract readonly hash: number;
 
   abstract afterClear(clear: Clear): void;
+  abstract follow(sequence: number, look: () => boolean): void;
 
   get router(): RequestRouter {
     return this.parts.router;
@@ -81,6 +81,7 @@ export abstract class HeldCalls extends StartedWrites {
     return this.hash >= 0 ? this.id : Buffer.from(this.id, 'latin1');
   }
 
+  /** The last open set with keepTtl. Its second step may change the expiry that a read has seen. */
   get keptTtl(): Place | undefined {
     if (this.#keptTtl?.position === 0 || this.#keptTtl?.debt) this.#keptTtl = this.all().findLast(keepsTtl);
     return this.#keptTtl;
@@ -282,6 +283,13 @@ export abstract class HeldCalls extends StartedWrites {
 /** Whether the request lasts as long as its bulk call needs to send it, rather than until a fixed deadline. */
 export const isPacedItem = (call: Call | undefined): boolean =>
   call?.pacing?.bulk !== undefined && call.attempts === 0 && call.pacing.wasPaced;
+
+export const isOrdinaryRead = ({ opcode, flags }: RequestKind): boolean =>
+  opcode === Opcode.GET && (flags & RequestFlag.LEVEL_MASK) !== ReadFlag.QUORUM;
+
+/** Whether a touch can change the result. The near cache forgets a key when its write ends. */
+const seesTouches = (read: RequestKind): boolean =>
+  !isOrdinaryRead(read) || ((read.flags & RequestFlag.WANT_META) !== 0 && read.resultKind !== ResultKind.KEPT);
 
 const isIndependentWrite = (place: Place): boolean => place.opcode !== Opcode.GET && !needsCopies(place);
 

@@ -22,7 +22,7 @@ import { type HeldParts, isPacedItem, levelOf } from './held-calls.js';
 import { lateError } from './holds.js';
 import type { KeyTable } from './key-table.js';
 import { isBlind, isTake, NO_WRITE, Place, type RequestKind, signatureOf } from './place.js';
-import { flagsForLeader, mayMissAtOnce, nextStepOf, ReadBehind, type ReadQueue } from './reads-behind.js';
+import { flagsForLeader, mayMissAtOnce, nextStepOf, ReadBehind } from './reads-behind.js';
 import { WINDOW_MAX } from './started-writes.js';
 
 export interface QueueParts extends HeldParts {
@@ -44,7 +44,7 @@ const SWEPT_PER_MS_MAX = 1_000;
 const APPENDS_WINDOW = 256;
 const NOW = Promise.resolve();
 
-export class KeyQueue extends Debts implements ReadQueue {
+export class KeyQueue extends Debts {
   nextInBucket: KeyQueue | undefined = undefined;
   /** Streams that are being read for this key. They need `overwrittenBy`. */
   observers = 0;

@@ -23,7 +23,6 @@ import type { Encoder, Writer } from './held-calls.js';
 import { HOLDS, lateError, stopsDeadlines } from './holds.js';
 import { KeyQueue } from './key-queue.js';
 import { groupOf, idOf, KeyTable } from './key-table.js';
-import type { OwedList } from './owed-lists.js';
 import { DELETE_SIGNATURE, Place, type Steps, signatureOf } from './place.js';
 import { SoleWrites } from './sole-writes.js';
 import { UnsentItems } from './unsent-items.js';
@@ -33,11 +32,6 @@ type PrefixCall = Pick<Draft, 'opcode' | 'key' | 'deadlineMs'>;
 
 /** Writes fail with QUEUE_FULL while so many times `unsentBytesMax` wait. */
 const WAITING_FACTOR = 4;
-
-/** Also has the bulk calls whose unsent items are owed (writing/late-deletes.ts). */
-export interface ListLedger extends Ledger {
-  enterList(list: OwedList): void;
-}
 
 export class KeyQueues {
   /** The bulk call whose item is being drafted, and its number. */
@@ -60,7 +54,7 @@ export class KeyQueues {
     private readonly encoder: Encoder | undefined,
     private readonly writer: Writer,
     private readonly unsentBytesMax: number,
-    readonly ledger: ListLedger,
+    readonly ledger: Ledger,
   ) {
     this.#table = new KeyTable<KeyQueue>((id, hash) => new KeyQueue(parts, id, hash));
     const parts = { router, writer, encoder, ledger, table: this.#table, clears: this.#clears, watched: this.#watched };
@@ -170,7 +164,7 @@ export class KeyQueues {
       await earlier;
       const msLeft = Math.ceil(this.router.msLeft(clear.progressAt + draft.deadlineMs));
       if (msLeft <= 0) throw requestError(lateError(HOLDS.earlierWrite), draft, undefined);
-      clear.begin();
+      clear.beganAt = this.router.now;
       const result = await run(() => this.#lift(clear, true), msLeft);
       this.#lift(clear, true);
       return result;

@@ -3,30 +3,21 @@
  * among the calls on them (bulk-list.ts). Its keys become debts batch by batch, as the earlier ones are paid.
  */
 
-import type { Key } from '../base/key.js';
-
-export interface OwedList {
-  /** The number of items that are no debts yet. */
-  readonly rest: number;
-  /** Also notes the time at which the writes before the list have ended. */
-  oweNext(count: number): void;
-  /** Ends the list, and returns the keys of its rest. */
-  giveUp(): Key[];
-}
+import type { BulkList } from './bulk-list.js';
 
 const BATCH_MAX = 4_096;
 /** Besides its text, a key in a list takes about 40 bytes. The app had the first list in its memory anyway. */
 const KEYS_MAX = 2_000_000;
 
 export class OwedLists {
-  readonly #lists = new Set<OwedList>();
+  readonly #lists = new Set<BulkList>();
 
   get keys(): number {
     return this.#lists.values().reduce((keys, { rest }) => keys + rest, 0);
   }
 
   /** False: there is no room. A short list becomes debts at once. */
-  add(list: OwedList): boolean {
+  add(list: BulkList): boolean {
     if (list.rest < BATCH_MAX) list.oweNext(list.rest);
     else if (this.#lists.size > 0 && this.keys + list.rest > KEYS_MAX) return false;
     else {
@@ -45,7 +36,7 @@ export class OwedLists {
     }
   }
 
-  takeAll(): OwedList[] {
+  takeAll(): BulkList[] {
     const lists = [...this.#lists];
     this.#lists.clear();
     return lists;

@@ -11,40 +11,17 @@
 
 import { Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { resolveLater } from '../base/clock.js';
-import type { Key } from '../base/key.js';
-import { type Begun, type Call, type Decoder, Mark, ReadFlag, ResultKind } from '../calls/call.js';
+import { type Begun, type Call, type Decoder, Mark, ReadFlag } from '../calls/call.js';
 import { Draft } from '../calls/request.js';
 import { asDegraded, type Lease, missOf, tokenOf } from '../calls/response.js';
 import { hasWrapper } from '../codec/codec.js';
-import type { RequestRouter } from '../routing/request-router.js';
 import type { Clear } from './clears.js';
+import { type HeldCalls, isOrdinaryRead } from './held-calls.js';
 import { HOLDS, type Hold, stopsDeadlines } from './holds.js';
-import { type Ahead, type Debt, isBlind, NO_WRITE, type Place, type RequestKind } from './place.js';
+import { type Ahead, isBlind, NO_WRITE, type Place, type RequestKind } from './place.js';
 import { isStalled } from './stalls.js';
 
 const { LEASE, LEVEL_MASK, WANT_META } = RequestFlag;
-
-/** A key's queue, as its reads see it (key-queue.ts). */
-export interface ReadQueue {
-  readonly router: RequestRouter;
-  readonly key: Key;
-  readonly last: Place | undefined;
-  /** The last open set with keepTtl. Its second step may change the expiry that a read has seen. */
-  readonly keptTtl: Place | undefined;
-  readonly earliest: number;
-  readonly due: Debt | undefined;
-  readonly decidedBy: number;
-  readonly effects: number;
-  readonly lateEffects: number;
-  readonly disturbances: number;
-  readonly isClosed: boolean;
-  holdOf(place: Place): Hold;
-  uploadsEnd(): number;
-  deadlineOf(place: Place): number;
-  timeLeftFor(place: Place): Pick<Draft, 'deadlineMs' | 'marks'>;
-  lateError(place: Place): Error;
-  follow(sequence: number, look: () => boolean): void;
-}
 
 /** `degradedMiss`: the read goes without a write that follows a clear. */
 export type Step = 'ask' | 'miss' | 'degradedMiss' | 'pass' | 'fail' | 'wait';
@@ -62,13 +39,6 @@ interface Attempt {
 /** Sends a read, and tells `begun` which call serves it. */
 type Send = (begun: Begun) => Promise<unknown>;
 
-export const isOrdinaryRead = ({ opcode, flags }: RequestKind): boolean =>
-  opcode === Opcode.GET && (flags & LEVEL_MASK) !== ReadFlag.QUORUM;
-
-/** Whether a touch can change the result. The near cache forgets a key when its write ends. */
-export const seesTouches = (read: RequestKind): boolean =>
-  !isOrdinaryRead(read) || ((read.flags & WANT_META) !== 0 && read.resultKind !== ResultKind.KEPT);
-
 /** A miss that no node has given lacks the fill lease, so getOrSet could not store what it loads. */
 export const mayMissAtOnce = (read: RequestKind): boolean => isOrdinaryRead(read) && (read.flags & LEASE) === 0;
 
@@ -76,7 +46,7 @@ export const mayMissAtOnce = (read: RequestKind): boolean => isOrdinaryRead(read
 export const flagsForLeader = (flags: number): number =>
   (flags & LEVEL_MASK) === ReadFlag.NEAREST ? flags & ~LEVEL_MASK : flags;
 
-export function nextStepOf(read: Place, queue: ReadQueue, nowMs: number): Step {
+export function nextStepOf(read: Place, queue: HeldCalls, nowMs: number): Step {
   const { writtenBy, deletedBy } = read.ahead as Ahead;
   const hold = queue.holdOf(read);
   if (hold !== HOLDS.clear && queue.earliest > writtenBy) return 'ask';
@@ -88,7 +58,7 @@ export function nextStepOf(read: Place, queue: ReadQueue, nowMs: number): Step {
   return step ?? (queue.router.isOverdue(deadlineAt) ? 'fail' : 'wait');
 }
 
-function passOf(read: Place, queue: ReadQueue, { readsPass }: Hold, msLeft: number): Step | undefined {
+function passOf(read: Place, queue: HeldCalls, { readsPass }: Hold, msLeft: number): Step | undefined {
   const { router, key } = queue;
   const { deadlineMs, steadySinceMs } = read;
   const { writtenBy, deletedBy } = read.ahead as Ahead;
@@ -102,7 +72,7 @@ function passOf(read: Place, queue: ReadQueue, { readsPass }: Hold, msLeft: numb
   return isHalfway && writtenBy < queue.uploadsEnd() ? 'pass' : undefined;
 }
 
-function missBehindClear(read: Place, queue: ReadQueue, msLeft: number): Step | undefined {
+function missBehindClear(read: Place, queue: HeldCalls, msLeft: number): Step | undefined {
   if (!isOrdinaryRead(read)) return undefined;
   const clear = read.clear as Clear;
   const wait = { steadySinceMs: clear.steadySinceMs, deadlineMs: read.deadlineMs, msLeft };
@@ -118,7 +88,7 @@ export class ReadBehind {
   #granted: Version | undefined;
 
   constructor(
-    private readonly queue: ReadQueue,
+    private readonly queue: HeldCalls,
     private readonly read: Place,
     private readonly decoder: Decoder | undefined,
     private readonly sendFirst: Send,

@@ -53,10 +53,6 @@ class SoleWrite implements CallTracker {
     this.signature = signatureOf(draft);
   }
 
-  get isInTheWay(): boolean {
-    return false;
-  }
-
   attach(call: Call): void {
     this.call = call;
     this.writes.byGroup[this.group] = this;

@@ -4,14 +4,10 @@ import { HengeError } from '../base/errors.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
 
 export interface Debtor {
-  readonly failoverMs: number;
-  /** The time since a write has last failed. */
-  readonly idleMs: number;
+  readonly exitWaitMs: number;
   /** Returns the number of keys. */
   giveUpAll(error: HengeError): number;
 }
-
-const FAILOVERS_MAX = 2;
 
 /** The timers of those that the process is waiting for. */
 const debtors = new Map<Debtor, NodeJS.Timeout | undefined>();
@@ -38,12 +34,8 @@ export function cancelWaitAtExit(debtor: Debtor): void {
 
 function wait(): void {
   for (const debtor of debtors.keys()) {
-    // The client's search for its nodes may have kept the process alive meanwhile.
-    const ms = Math.max(FAILOVERS_MAX * debtor.failoverMs - debtor.idleMs, debtor.failoverMs);
-    debtors.set(
-      debtor,
-      setTimeout(() => giveUp(debtor), ms),
-    );
+    const timer = setTimeout(() => giveUp(debtor), debtor.exitWaitMs);
+    debtors.set(debtor, timer);
   }
 }
 

@@ -15,9 +15,9 @@ import { Mark, ResultKind } from '../calls/call.js';
 import { firstTryBytes } from '../calls/doubt.js';
 import { Draft } from '../calls/request.js';
 import type { NodeLink } from '../connection/link.js';
-import type { Debts } from '../order/debts.js';
-import type { ListLedger } from '../order/key-queues.js';
-import { type OwedList, OwedLists } from '../order/owed-lists.js';
+import type { BulkList } from '../order/bulk-list.js';
+import type { Debts, Ledger } from '../order/debts.js';
+import { OwedLists } from '../order/owed-lists.js';
 import type { Debt } from '../order/place.js';
 import type { RequestRouter } from '../routing/request-router.js';
 import { cancelWaitAtExit, type Debtor, waitAtExit } from './exit-wait.js';
@@ -50,6 +50,7 @@ const BATCH_MAX = 512;
 /** The rest of a crowded pipeline is for the app. */
 const CROWDED_BATCH_MAX = 4;
 const DEADLINE_MS = 2_000;
+const EXIT_FAILOVERS_MAX = 2;
 
 interface LateDeleteParts {
   readonly router: RequestRouter;
@@ -57,7 +58,7 @@ interface LateDeleteParts {
   forget(key: Key): void;
 }
 
-export class LateDeletes implements ListLedger, Debtor {
+export class LateDeletes implements Ledger, Debtor {
   readonly strays: StrayWrites;
   readonly #lists = new OwedLists();
   readonly #bySlot = new Map<Slot, Set<Debts>>();
@@ -86,12 +87,10 @@ export class LateDeletes implements ListLedger, Debtor {
     return { ...this.#counts, waiting: this.#counts.waiting + this.#lists.keys };
   }
 
-  get failoverMs(): number {
-    return this.parts.router.failoverMs;
-  }
-
-  get idleMs(): number {
-    return this.parts.router.now - this.#enteredAt;
+  get exitWaitMs(): number {
+    const { failoverMs, now } = this.parts.router;
+    // The client's search for its nodes may have kept the process alive since a write has last failed.
+    return Math.max(this.#enteredAt + EXIT_FAILOVERS_MAX * failoverMs - now, failoverMs);
   }
 
   takes(error: unknown): boolean {
@@ -113,7 +112,7 @@ export class LateDeletes implements ListLedger, Debtor {
     return true;
   }
 
-  enterList(list: OwedList): void {
+  enterList(list: BulkList): void {
     if (this.#isClosed || !this.#lists.add(list))
       this.#tell(list.giveUp(), this.#isClosed ? closedError() : fullError());
     else this.#beginRounds();
