@@ -245,10 +245,9 @@ function readOther(call: Call, frame: ResponseFrame): unknown {
     const message = 'the key has changed during the load, and its node cannot tell which value is newer';
     throw new HengeError('LOAD_CONFLICT', message);
   }
-  const isOutcome = call.resultKind === ResultKind.OUTCOME;
   const isUnmet = CONDITIONAL.has(call.resultKind) && (status === Status.EXISTS || status === Status.VERSION_MISMATCH);
   if (status !== Status.NOT_FOUND && !isUnmet) throw errorOf(status, frame.value.toString(), call);
-  if (call.isPart || isOutcome) return copyOf(frame);
+  if (call.isPart || call.resultKind === ResultKind.OUTCOME) return copyOf(frame);
   return call.resultKind === ResultKind.FOUND ? false : undefined;
 }
 
@@ -403,8 +402,7 @@ export function errorOf(status: number, sentence: string, call: Call): HengeErro
   }
   const [code, message] = MESSAGES[status] ?? ['PROTOCOL', `the node answered with the unknown status ${status}`];
   const maybeApplied = call.isWrite && (status === Status.NOT_ENOUGH_REPLICAS || status === Status.IN_DOUBT);
-  if (sentence !== '' && status !== Status.MOVED) return new HengeError(code, sentence, { maybeApplied });
-  return new HengeError(code, message, { maybeApplied });
+  return new HengeError(code, sentence === '' || status === Status.MOVED ? message : sentence, { maybeApplied });
 }
 
 /** Whether the call needs a number of copies that no failover lowers. */

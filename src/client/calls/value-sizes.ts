@@ -79,9 +79,6 @@ export class SizesByPrefix {
   }
 
   #add(prefix: number): ValueSizes {
-    if (this.#known.size >= PREFIXES_MAX) return this.#others;
-    const sizes = new ValueSizes();
-    this.#known.set(prefix, sizes);
-    return sizes;
+    return this.#known.size < PREFIXES_MAX ? this.#known.getOrInsert(prefix, new ValueSizes()) : this.#others;
   }
 }

@@ -38,10 +38,9 @@ import type { LinkEvents, LinkOptions } from '../connection/link-events.js';
 import { WaitingReads } from '../connection/window/waiting-reads.js';
 import { Backlog } from './backlog.js';
 import { CopyChoice } from './copy-choice.js';
-import { type HandOver, isFromSlowNode } from './hand-overs.js';
+import { isFromSlowNode } from './hand-overs.js';
 import { ClusterIdentity } from './identity.js';
 import { LeavingLinks } from './leaving.js';
-import { chooseLevels } from './old-nodes.js';
 import type { RouterSettings } from './options.js';
 import { Refresher } from './refresher.js';
 import { Revisions } from './revisions.js';
@@ -65,6 +64,7 @@ export interface ClusterEvents extends Pick<LinkEvents, 'forwarding' | 'direct' 
   abandoned(link: NodeLink, writes: readonly Call[], error: HengeError): void;
   /** The calls were not sent, and must be routed again. */
   returned(link: NodeLink, calls: readonly Call[]): void;
+  levelsDue(link: NodeLink, calls: readonly Call[]): void;
 }
 
 /** After the time of this many failovers, a new leader for a lost node's keys is overdue. */
@@ -110,7 +110,6 @@ export class ClusterMap {
   readonly #waiters: Waiters;
   readonly #backlog: Backlog;
   readonly #linkOptions: LinkOptions;
-  readonly #prefersUnix: boolean;
   #isFailoverLikely = true;
   isClosed = false;
 
@@ -120,7 +119,6 @@ export class ClusterMap {
     deadlines: Deadlines,
     random: () => number,
   ) {
-    this.#prefersUnix = settings.seeds.every((seed) => seed.startsWith('unix:'));
     this.#identity = new ClusterIdentity(settings.seeds, deadlines.now);
     this.#timeline = new Timeline(deadlines.now);
     this.#waiters = new Waiters(deadlines);
@@ -284,9 +282,9 @@ export class ClusterMap {
   }
 
   /** The slot's hand-over in this epoch, if it is from a slow node to a quick one. */
-  slowHandOverOf(slot: Slot): HandOver | undefined {
+  slowHandOverOf(slot: Slot): { readonly former: NodeLink; readonly goal: NodeLink } | undefined {
     const [former, goal] = this.routes?.handOverOf(slot).map((member) => this.#links[member]) ?? [];
-    return former && goal && isFromSlowNode({ former, goal }) ? { former, goal } : undefined;
+    return former && goal && isFromSlowNode(former, goal) ? { former, goal } : undefined;
   }
 
   /** The copies that an ordinary read may ask instead of the leader; undefined if there are too few. */
@@ -321,7 +319,7 @@ export class ClusterMap {
 
   /** Asks a node for the topology, and adopts it when it is newer. @throws HengeError */
   async fetchTopology(): Promise<Topology> {
-    const link = this.refresher.bestLink ?? [...this.allLinks()][0];
+    const link = this.refresher.bestLink() ?? [...this.allLinks()][0];
     if (link === undefined) throw this.unreachable();
     this.#adoptTopology(await this.refresher.askFirst(link));
     if (this.routes === undefined) throw this.unreachable();
@@ -339,7 +337,7 @@ export class ClusterMap {
 
   /** Asks the node twice at most, and a quicker one before it. Callers share the fetches. */
   async #fetchEpoch(epoch: number, link: NodeLink): Promise<void> {
-    if (this.isSlow(link)) await this.refresher.refresh(this.refresher.bestLink ?? link);
+    if (this.isSlow(link)) await this.refresher.refresh(this.refresher.bestLink() ?? link);
     for (let tries = 0; tries < 2 && epoch > this.epoch; tries++) await this.refresher.refresh(link);
   }
 
@@ -349,7 +347,6 @@ export class ClusterMap {
     this.#noteFullLink();
     for (const link of this.allLinks()) link.sweep();
     this.#waiters.look();
-    this.#waiters.expire();
     this.#leaving.closeIdle();
   }
 
@@ -403,7 +400,7 @@ export class ClusterMap {
       down: (calls, error, isNews) => this.#down(link, calls, error, isNews),
       returned: (calls) => this.events.returned(link, calls),
       rerouted: (call) => this.#reroute(link, call),
-      levelsDue: (calls) => chooseLevels(this, link, calls),
+      levelsDue: (calls) => this.events.levelsDue(link, calls),
       doubtChanged: () => this.#doubtChanged(link),
       forwarding: this.events.forwarding,
       direct: this.events.direct,
@@ -478,7 +475,7 @@ export class ClusterMap {
 
   /** If no connection has lasted since the topology was told, a restored cluster may be in the same epoch again. */
   #confirmTopology(): void {
-    const link = this.refresher.bestLink;
+    const link = this.refresher.bestLink();
     const hasLasted = ({ isUp, greetedAt }: NodeLink): boolean => isUp && greetedAt <= this.#toldAt;
     if (link !== undefined && ![...this.allLinks()].some(hasLasted)) void this.refresher.refresh(link);
   }
@@ -535,10 +532,8 @@ export class ClusterMap {
     const reached = expected.filter((link) => link?.isDormant || (link?.isUp && !link.isDoubtful));
     const mayLead = ({ name, state }: RouteMember): boolean =>
       state !== 'away' && state !== 'gone' && !this.isIdle(name);
-    this.watches.look(
-      this.epoch,
-      members.flatMap((member, at) => (mayLead(member) ? [this.#links[at]] : [])),
-    );
+    const leading = members.flatMap((member, at) => (mayLead(member) ? (this.#links[at] ?? []) : []));
+    this.watches.look(this.epoch, leading);
     this.#isFailoverLikely = reached.length >= expected.length * FAILOVER_SHARE_MIN;
     for (const link of this.#links) {
       if (link !== undefined)
@@ -612,8 +607,9 @@ export class ClusterMap {
 
   #use(routes: Routes, known: readonly NodeLink[]): void {
     const { members } = routes.topology;
+    const prefersUnix = this.settings.seeds.every((seed) => seed.startsWith('unix:'));
     this.#links = members.map(({ name, address, unix, state }) => {
-      const advertised = this.#prefersUnix && unix !== undefined ? `unix:${unix}` : address;
+      const advertised = prefersUnix && unix !== undefined ? `unix:${unix}` : address;
       const wanted = this.settings.addressMap.get(name) ?? this.settings.addressMap.get(advertised) ?? advertised;
       const link = wanted === '' ? undefined : this.#linkFor(name, wanted, known);
       if (link === undefined) return undefined;

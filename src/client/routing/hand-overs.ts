@@ -16,12 +16,7 @@ const SLACK_MS = 50;
 /** A write, or a read at `quorum`, needs the slow leader's round trip to the client, and that to its replicas. */
 const CALL_ROUND_TRIPS = 2;
 
-export interface HandOver {
-  readonly former: NodeLink;
-  readonly goal: NodeLink;
-}
-
-export const isFromSlowNode = ({ former, goal }: HandOver): boolean =>
+export const isFromSlowNode = (former: NodeLink, goal: NodeLink): boolean =>
   former.isUp && !goal.isDoubtful && isMuchSlower(former.roundTrip.lastingMs, goal.latencyMs);
 
 export class SlowHandOvers {

@@ -14,16 +14,8 @@ import { HengeError } from '../base/errors.js';
 import { type Call, Mark } from '../calls/call.js';
 import { errorOf } from '../calls/response.js';
 import type { NodeLink } from '../connection/link.js';
+import type { ClusterMap } from './cluster-map.js';
 import { copiesOf } from './quorum.js';
-import type { Routes } from './routes.js';
-
-/** The cluster, as cluster-map.ts knows it. */
-interface Cluster {
-  readonly routes: Routes | undefined;
-  readonly epoch: number;
-  hasPresentMember(isWanted: (link: NodeLink | undefined) => boolean): boolean;
-  allLinks(): Iterable<NodeLink>;
-}
 
 /** The same for reads and writes. */
 const Level = { DEFAULT: 0, QUORUM: 1 } as const;
@@ -31,7 +23,7 @@ const Level = { DEFAULT: 0, QUORUM: 1 } as const;
 const EPOCH_DIGITS = 8;
 
 /** For calls with one of the marks, right before they are written to this link. */
-export function chooseLevels(map: Cluster, link: NodeLink, calls: readonly Call[]): void {
+export function chooseLevels(map: ClusterMap, link: NodeLink, calls: readonly Call[]): void {
   const topology = map.routes?.topology;
   // An old replica or successor does not wait for the grants of a new leader, so every present member counts.
   const isBesideOld = mayBeOld(link) || map.hasPresentMember(mayBeOld);
@@ -45,7 +37,7 @@ export function chooseLevels(map: Cluster, link: NodeLink, calls: readonly Call[
 }
 
 /** A leader holds a write at `quorum` until its deadline, even if its replica is away. The caller repeats it. */
-export function giveUpQuorums(map: Cluster): void {
+export function giveUpQuorums(map: ClusterMap): void {
   if (copiesOf(map.routes?.topology) === 'enough') return;
   for (const { pipeline, isDoubtful } of map.allLinks()) {
     // A silent node's writes end with its connection (connection/link.ts).

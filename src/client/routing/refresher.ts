@@ -41,12 +41,8 @@ export class Refresher {
   ) {}
 
   /** The link that is most likely to respond soon, if one is up. */
-  get bestLink(): NodeLink | undefined {
-    return this.#bestBut([]);
-  }
-
-  #bestBut(asked: readonly NodeLink[]): NodeLink | undefined {
-    const up = [...this.owner.allLinks()].filter((link) => link.isUp && !asked.includes(link));
+  bestLink(except: readonly NodeLink[] = []): NodeLink | undefined {
+    const up = [...this.owner.allLinks()].filter((link) => link.isUp && !except.includes(link));
     return up.find((link) => !this.owner.isSlow(link)) ?? up.find((link) => !link.isDoubtful) ?? up[0];
   }
 
@@ -56,7 +52,7 @@ export class Refresher {
     const asked: NodeLink[] = [];
     const open = new Set<NodeLink>();
     const next = (): NodeLink | undefined =>
-      asked.length < NODES_ASKED_MAX && !owner.isClosed ? this.#bestBut(asked) : undefined;
+      asked.length < NODES_ASKED_MAX && !owner.isClosed ? this.bestLink(asked) : undefined;
     const { promise, resolve, reject } = Promise.withResolvers<Topology>();
     const ask = (link: NodeLink): void => {
       asked.push(link);
@@ -107,7 +103,7 @@ export class Refresher {
     this.#isDue = true;
     setTimeout(() => {
       this.#isDue = false;
-      const link = this.bestLink;
+      const link = this.bestLink();
       if (link !== undefined) void this.refresh(link);
     }, PAUSE_MS);
   }

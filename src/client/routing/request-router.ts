@@ -38,14 +38,14 @@ import { type ClusterEvents, ClusterMap } from './cluster-map.js';
 import { Detours } from './detours.js';
 import { SlowHandOvers } from './hand-overs.js';
 import { Hedges } from './hedges.js';
-import { giveUpQuorums } from './old-nodes.js';
+import { chooseLevels, giveUpQuorums } from './old-nodes.js';
 import type { RouterSettings } from './options.js';
 import { Repeats } from './repeats.js';
 import type { Topology } from './routes.js';
 import type { Watchable } from './watches.js';
 
 export interface RouterEvents
-  extends Omit<ClusterEvents, 'refused' | 'lost' | 'abandoned' | 'returned' | 'writeReleased'> {
+  extends Omit<ClusterEvents, 'refused' | 'lost' | 'abandoned' | 'returned' | 'levelsDue' | 'writeReleased'> {
   /** Number of reads that other copies served instead of the leader, since the last such event. */
   degraded(count: number): void;
 }
@@ -113,6 +113,7 @@ export class RequestRouter {
         lost: (link, calls, error) => this.#lost(link, calls, error),
         abandoned: (link, writes, error) => this.#abandoned(link, writes, error),
         returned: (link, calls) => this.#returned(link, calls),
+        levelsDue: (link, calls) => chooseLevels(this.#map, link, calls),
         writeReleased: () => this.sharedReads.reset(),
       },
       this.#deadlines,
@@ -151,7 +152,6 @@ export class RequestRouter {
    * @throws HengeError UNREACHABLE, PROTOCOL, UNSUPPORTED
    */
   async known(deadlineMs: number, name?: string): Promise<void> {
-    if (this.#map.isClosed) throw closedError();
     if (!this.#map.isUnreachable(undefined, deadlineMs) && (await this.#map.isKnownWithin(deadlineMs, name))) return;
     if (this.#map.isClosed) throw closedError();
     const { tooOldSeed, lastError: cause } = this.#map;

@@ -25,16 +25,8 @@ export class Waiters {
   }
 
   look(): void {
-    this.#end(({ isMet }) => isMet());
-  }
-
-  expire(): void {
-    this.#end(({ deadlineAt }) => this.deadlines.isOverdue(deadlineAt));
-  }
-
-  #end(isOver: (waiter: Waiter) => boolean): void {
     for (const waiter of this.#waiting) {
-      if (!isOver(waiter)) continue;
+      if (!waiter.isMet() && !this.deadlines.isOverdue(waiter.deadlineAt)) continue;
       this.#waiting.delete(waiter);
       waiter.resolve();
     }

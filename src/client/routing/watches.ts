@@ -33,12 +33,7 @@ export interface Watcher {
   ended(error: HengeError | undefined): void;
 }
 
-export interface Watchable {
-  /** The watcher's first event is a gap, which comes as soon as nothing is missed. */
-  add(watcher: Watcher): void;
-  remove(watcher: Watcher): void;
-  close(): void;
-}
+export type Watchable = Pick<Watches, 'add' | 'remove' | 'close'>;
 
 /** What one node has confirmed on its present connection. */
 interface Standing {
@@ -64,19 +59,20 @@ const HEAD_BYTES = 3;
 /** The number in a frame with which a forwarder ends the watch. */
 const ENDED = 2n ** 64n - 1n;
 
-export class Watches implements Watchable {
+export class Watches {
   /** For each watcher: the first list that contains its prefix, and whether every node has confirmed that list. */
   readonly #watchers = new Map<Watcher, { readonly list: number; isWhole: boolean }>();
   /** Watchers without prefixes, which only hear of the end. */
   readonly #idle = new Set<Watcher>();
   readonly #standings = new WeakMap<NodeLink, Standing>();
-  #links: readonly (NodeLink | undefined)[] = [];
+  #links: readonly NodeLink[] = [];
   #epoch = 0;
   #list: Buffer = Buffer.alloc(0);
   #lists = 0;
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
+  /** The watcher's first event is a gap, which comes as soon as nothing is missed. */
   add(watcher: Watcher): void {
     if (this.#isClosed) {
       watcher.ended(closedError());
@@ -112,13 +108,13 @@ export class Watches implements Watchable {
   }
 
   /** Updates the links to all members that may lead keys. Called whenever a link or the epoch may have changed. */
-  look(epoch: number, links: readonly (NodeLink | undefined)[]): void {
+  look(epoch: number, links: readonly NodeLink[]): void {
     const isNews = epoch !== this.#epoch;
     this.#epoch = epoch;
     this.#links = links;
     if (this.#watchers.size === 0) return;
     this.#wakeLinks();
-    for (const link of links) if (link?.isUp && this.#standings.get(link)?.greeting !== link.greetings) this.#ask(link);
+    for (const link of links) if (link.isUp && this.#standings.get(link)?.greeting !== link.greetings) this.#ask(link);
     this.#judge(isNews);
   }
 
@@ -158,11 +154,11 @@ export class Watches implements Watchable {
   }
 
   #wakeLinks(): void {
-    for (const link of this.#links) if (link?.isDormant) link.wake();
+    for (const link of this.#links) if (link.isDormant) link.wake();
   }
 
   #askAll(): void {
-    for (const link of this.#links) if (link?.isUp) this.#ask(link);
+    for (const link of this.#links) if (link.isUp) this.#ask(link);
   }
 
   #ask(link: NodeLink): void {
@@ -201,28 +197,19 @@ export class Watches implements Watchable {
   }
 
   #judge(isNews: boolean): void {
-    const links = this.#links.filter((link) => link !== undefined);
-    const lists = links.map((link) => {
+    const lists = this.#links.map((link) => {
       const standing = this.#standings.get(link);
       return link.isUp && standing?.greeting === link.greetings ? standing.list : 0;
     });
-    const heardAt = this.#oldestConfirmation(links);
+    const confirmations = this.#links.flatMap((link) => this.#standings.get(link)?.heardAt ?? []);
+    const [oldest] = confirmations.sort((a, b) => a.monotonicMs - b.monotonicMs);
     for (const [watcher, state] of this.#watchers) {
       const isWhole = lists.length > 0 && lists.every((list) => list >= state.list);
       const isGap = isWhole !== state.isWhole || isNews;
       state.isWhole = isWhole;
-      if (isWhole && heardAt !== undefined) watcher.heard?.(heardAt);
+      if (isWhole && oldest !== undefined) watcher.heard?.(oldest);
       if (isGap) watcher.gap(isWhole);
     }
-  }
-
-  #oldestConfirmation(links: readonly NodeLink[]): Moment | undefined {
-    let oldest: Moment | undefined;
-    for (const link of links) {
-      const at = this.#standings.get(link)?.heardAt;
-      if (at !== undefined && (oldest === undefined || at.monotonicMs < oldest.monotonicMs)) oldest = at;
-    }
-    return oldest;
   }
 }
 
