@@ -112,7 +112,7 @@ const CLOSE_STEP_MS = 5;
 
 type Emit = <E extends keyof HengeEvents>(event: E, ...values: HengeEvents[E]) => void;
 type RouterMaker = (settings: ClientSettings, events: RouterEvents) => RequestRouter;
-type CarrierMaker = (topics: Topics) => Carrier;
+type CarrierMaker = (router: RequestRouter, topics: Topics) => Carrier;
 
 function connectedRouter(settings: ClientSettings, events: RouterEvents): RequestRouter {
   const startedAt = performance.now();
@@ -172,11 +172,8 @@ function assemble(
   const queues: KeyQueues = new KeyQueues(router, compressor, writes, unsentBytesMax, lateDeletes);
   const locks = new Locks(cluster, settings, router);
   const network = { router, settings, random: router.random };
-  const channels: Channels = new Channels(
-    router,
-    settings,
-    makeCarrier ?? ((topics) => ({ publisher: new Publisher(network), listener: new Listener(network, topics) })),
-  );
+  makeCarrier ??= (_, topics) => ({ publisher: new Publisher(network), listener: new Listener(network, topics) });
+  const channels: Channels = new Channels(router, settings, (topics) => makeCarrier(router, topics));
   const parts = {
     settings,
     channels,

@@ -11,32 +11,25 @@ import { MemoryRouter } from './memory-router.js';
 export type { FakeHenge };
 
 class FakeHenge extends Henge {
-  readonly #router: MemoryRouter;
-  readonly #carrier: MemoryCarrier;
+  readonly #router = Henge.routerOf(this) as MemoryRouter;
+  readonly #carrier = Henge.partsOf(this).channels.carrier as MemoryCarrier;
 
   /** @internal Use fakeHenge. */
   constructor(options: ConnectOptions) {
-    let router: MemoryRouter | undefined;
-    let carrier: MemoryCarrier | undefined;
     super(
       // A failure that a test has ordered is final.
       { ...options, lateDeletes: false },
-      (settings, events) => {
-        router = new MemoryRouter(settings, events);
-        return router;
-      },
-      (topics) => {
-        carrier = new MemoryCarrier(router as MemoryRouter, topics);
-        return carrier;
-      },
+      (settings, events) => new MemoryRouter(settings, events),
+      (router, topics) => new MemoryCarrier(router as MemoryRouter, topics),
     );
-    this.#carrier = carrier as unknown as MemoryCarrier;
-    this.#router = router as unknown as MemoryRouter;
   }
 
   /** Moves the cache's clock forward: items that expire within that time are gone, or stale. */
   advance(time: Ttl): void {
-    this.#router.advance(Math.min(parseDuration(time, 'the time to advance'), Limit.TTL_MS_MAX));
+    const ms = Math.min(parseDuration(time, 'the time to advance'), Limit.TTL_MS_MAX);
+    // The near cache expires its items by another clock than the node's.
+    Henge.partsOf(this).near?.clear();
+    this.#router.advance(ms);
   }
 
   /** Makes every call fail with this error until `recover`. Default: UNREACHABLE, as if the cache were down. */

@@ -10,7 +10,6 @@ import type { Draft } from '../calls/request.js';
 import { isOutOfTurn, respondWith } from '../calls/response.js';
 import { type LockEnvironment, realEnvironment } from '../locks/environment.js';
 import { LOCK_MARK } from '../locks/store.js';
-import { Near } from '../near/near.js';
 import type { ClientSettings } from '../options.js';
 import { RequestRouter, type RouterEvents } from '../routing/request-router.js';
 import type { Topology } from '../routing/routes.js';
@@ -58,7 +57,6 @@ export class MemoryRouter extends RequestRouter {
   advance(ms: number): void {
     this.#node.age(ms);
     this.#history.age(ms);
-    this.#watches.forgetNear();
     this.#leaseClock.advance(ms);
     this.#clock.advance(ms);
   }
@@ -209,11 +207,6 @@ class MemoryWatches implements Watchable, Listener {
 
   happened(kind: number, key: Buffer): void {
     for (const watcher of this.#watchers) if (isFor(watcher, key)) watcher.happened(kind, key);
-  }
-
-  /** Clears near caches, which expire their items by another clock than the node's. */
-  forgetNear(): void {
-    for (const watcher of this.#watchers) if (watcher instanceof Near) watcher.clear();
   }
 
   clearing(): void {
