@@ -201,7 +201,6 @@ function assemble(
 /** A client of one cluster. Use one for each process. */
 export class Henge extends Keyspace implements AsyncDisposable {
   readonly #parts: Parts;
-  readonly #router: RequestRouter;
   readonly #settings: ClientSettings;
   readonly #events: EventEmitter<HengeEvents>;
   readonly #counts: { unstored: number; refreshFailed: number };
@@ -237,7 +236,6 @@ export class Henge extends Keyspace implements AsyncDisposable {
     const parts = assemble(settings, makeRouter, { emit, loaderEnded }, makeCarrier);
     super(parts, '');
     this.#parts = parts;
-    this.#router = parts.router;
     this.#settings = settings;
     this.#events = events;
     this.#counts = counts;
@@ -258,14 +256,14 @@ export class Henge extends Keyspace implements AsyncDisposable {
     try {
       await henge.#connect();
     } catch (error) {
-      henge.#router.close();
+      henge.#parts.router.close();
       throw error;
     }
     return henge;
   }
 
   async #connect(): Promise<void> {
-    const router = this.#router;
+    const { router } = this.#parts;
     const { connectDeadlineMs } = this.#settings;
     const deadlineAt = router.now + connectDeadlineMs;
     await router.known(connectDeadlineMs);
@@ -280,7 +278,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
 
   /** @internal For `henge import`, which stores bytes with encodings of its own choice. */
   static routerOf(henge: Henge): RequestRouter {
-    return henge.#router;
+    return henge.#parts.router;
   }
 
   /**
@@ -303,16 +301,15 @@ export class Henge extends Keyspace implements AsyncDisposable {
     this.#meter ??= new CallMeter(this);
     // A meter that stays makes all clients of the process trace their calls.
     if (this.#closing !== undefined) this.#meter.stop();
-    const connections = this.#router.connections;
     const near = { hits: 0, misses: 0, ...this.#parts.near?.counts };
-    const { locks, channels, lateDeletes } = this.#parts;
+    const { router, locks, channels, lateDeletes } = this.#parts;
     return {
       ...this.#counts,
       near,
       locks: locks.counts,
       channels: channels.counts,
       lateDeletes: lateDeletes.counts,
-      connections,
+      connections: router.connections,
       calls: this.#meter.calls,
       namespaces: this.#meter.namespaces,
     };
@@ -336,7 +333,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
 
   /** Asks a node for the cluster's members and epoch. */
   async topology(): Promise<Topology> {
-    return this.#router.fetchTopology();
+    return this.#parts.router.fetchTopology();
   }
 
   /**
@@ -344,7 +341,7 @@ export class Henge extends Keyspace implements AsyncDisposable {
    * and sessions follow it. At least 5,000, which is also its value until the client has connected.
    */
   get failoverMs(): number {
-    return this.#router.failoverMs;
+    return this.#parts.router.failoverMs;
   }
 
   /**
@@ -353,11 +350,8 @@ export class Henge extends Keyspace implements AsyncDisposable {
    * @throws HengeError INVALID_ARGUMENT
    */
   async health(options: Pick<CallOptions, 'deadlineMs'> = {}): Promise<Health> {
-    const health = await checkHealth(
-      this.#router,
-      deadlineOf(options, this.#settings.deadlineMs, { deadlineMs: true }),
-      this.#settings.ackFlags,
-    );
+    const deadlineMs = deadlineOf(options, this.#settings.deadlineMs, { deadlineMs: true });
+    const health = await checkHealth(this.#parts.router, deadlineMs, this.#settings.ackFlags);
     const { waiting } = this.#parts.lateDeletes.counts;
     return waiting === 0 ? health : { ...health, lateDeletes: waiting };
   }
@@ -378,8 +372,8 @@ export class Henge extends Keyspace implements AsyncDisposable {
 
   /** Sends a request whose response is JSON. */
   async #askNode(nodeName: string, draft: Draft): Promise<unknown> {
-    if (this.#router.isClosing) throw closedError();
-    const response = (await this.#router.issueTo(nodeName, draft)) as ResponseFrame;
+    if (this.#parts.router.isClosing) throw closedError();
+    const response = (await this.#parts.router.issueTo(nodeName, draft)) as ResponseFrame;
     return JSON.parse(response.value.toString());
   }
 

@@ -30,7 +30,7 @@ import { HengeError, wrongArgument } from '../base/errors.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
 import { parseTtl, type Ttl } from '../base/times.js';
 import { KEEPS_OLD, OF_ITEM } from '../base/write-marks.js';
-import { type Bulk, Mark, ResultKind } from '../calls/call.js';
+import { Mark, ResultKind } from '../calls/call.js';
 import {
   hasVersion,
   integerOf,
@@ -100,6 +100,8 @@ const isOverwrite = (options: SetOptions | undefined): boolean =>
   options === undefined ||
   !(options.ifAbsent || 'ifVersion' in options || (KEEPS_OLD in options && options[KEEPS_OLD]));
 
+const itself = <T>(item: T): T => item;
+
 const owedFlagsOf = (options: WriteOptions | undefined): number => (options?.local === true ? RequestFlag.LOCAL : 0);
 
 /** The delete will still run, or is reported. */
@@ -122,7 +124,8 @@ export class Operations {
   readonly #near: Near | undefined;
   readonly #requests: Requests;
   readonly #reads: Reads;
-  #madeSteps: Operations | undefined;
+  /** The same operations, for the steps of a call that runs alone on its key. */
+  #steps: Operations | undefined;
   #encoding = 0;
   #encoded: Draft['value'];
 
@@ -136,12 +139,6 @@ export class Operations {
     this.#near = parts.near;
     this.#requests = new Requests(parts, parts.flights, prefix, areSteps);
     this.#reads = new Reads(parts, prefix, !areSteps);
-  }
-
-  /** The same operations, for the steps of a call that runs alone on its key. */
-  get #steps(): Operations {
-    this.#madeSteps ??= new Operations(this.#parts, this.prefix, true);
-    return this.#madeSteps;
   }
 
   /** The address of the key's leader. */
@@ -179,17 +176,12 @@ export class Operations {
   }
 
   getMany<T = unknown>(keys: Iterable<Key>, options?: GetOptions, note?: ReadNote): Promise<(T | undefined)[]> {
-    return this.#readMany(keys, (key) => this.get<T>(key, options, note), bulkFor(keys, options));
+    return this.#readMany(keys, (key) => this.get<T>(key, options, note), options);
   }
 
-  #readMany<T>(keys: Iterable<Key>, request: (key: Key) => Promise<T>, bulk: Bulk | undefined): Promise<T[]> {
-    return inBatches(this.#parts.queues, keys, {
-      prefix: this.prefix,
-      isWrite: false,
-      bulk,
-      keyOf: (key) => key,
-      request,
-    });
+  #readMany<T>(keys: Iterable<Key>, request: (key: Key) => Promise<T>, options?: GetOptions): Promise<T[]> {
+    const call = { prefix: this.prefix, isWrite: false, bulk: bulkFor(keys, options), keyOf: itself, request };
+    return inBatches(this.#parts.queues, keys, call);
   }
 
   async has(key: Key, options?: GetOptions): Promise<boolean> {
@@ -284,7 +276,7 @@ export class Operations {
       signal && owed ? (item: I) => (signal.aborted ? this.#abort(item, owed, signal) : writeOne(item)) : writeOne;
     const write = background === undefined ? heeding : (item: I) => background.add(heeding(item));
     const call = { prefix: this.prefix, isWrite: true, bulk: bulkFor(items, options), request: write };
-    const results = inBatches(this.#parts.queues, items, { ...call, keyOf: (key) => key, ...more });
+    const results = inBatches(this.#parts.queues, items, { ...call, keyOf: itself, ...more });
     return background === undefined ? results : background.after(results);
   }
 
@@ -307,7 +299,10 @@ export class Operations {
     const own = typeof key === 'string' ? key : Buffer.from(key);
     // A miss ends the call without a write, so the read needs the copies of its level.
     const read = (draft.flags & RequestFlag.LEVEL_MASK) === 0 ? 'primary' : 'quorum';
-    return this.#requests.runAlone(draft, options, (msLeft) => this.#steps.#take<T>(own, options, read, msLeft));
+    return this.#requests.runAlone(draft, options, (msLeft) => {
+      this.#steps ??= new Operations(this.#parts, this.prefix, true);
+      return this.#steps.#take<T>(own, options, read, msLeft);
+    });
   }
 
   async #take<T>(
@@ -370,7 +365,7 @@ export class Operations {
     const isDueTo = (error: unknown): boolean =>
       this.#parts.lateDeletes.takes(error) ||
       (this.#settings.lateDeletes && error instanceof HengeError && error.code === 'INVALID_KEY');
-    const owed = this.#owed<Key>(options, (key) => key, isDueTo);
+    const owed = this.#owed<Key>(options, itself, isDueTo);
     return countOf(await this.#writeMany(keys, options, (key) => this.delete(key, options), { owed }));
   }
 
@@ -452,7 +447,7 @@ export class Operations {
     load: ListCall['load'],
     options: ListCall['options'] = {},
     note?: ReadNote,
-    storedKeyOf = (key: Key): Key => key,
+    storedKeyOf: (key: Key) => Key = itself,
   ): Promise<unknown[]> {
     return new ListLoad(this.#flights, { keys, load, options, note, storedKeyOf, ...this.#loadSpace }).run();
   }
@@ -495,7 +490,7 @@ export class Operations {
     const read = (key: Key): Promise<unknown> => this.get(key, { deadlineMs, signal, uncounted: true }).catch(skipHash);
     await this.#parts.queues.afterEarlier({ opcode: Opcode.SCAN, key: prefix, deadlineMs });
     for await (const keys of scanAll(this.#parts.cluster, walk))
-      yield* values ? pairsOf(keys, await this.#readMany(keys, read, bulkFor(keys))) : keys;
+      yield* values ? pairsOf(keys, await this.#readMany(keys, read)) : keys;
   }
 
   async clear(options: WriteOptions = {}): Promise<number> {
