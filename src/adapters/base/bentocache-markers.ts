@@ -29,7 +29,7 @@ export class Markers {
 
   async set(key: string, value: string, ttlMs: number): Promise<void> {
     try {
-      await this.#keep((protect) => this.#items.setMarker(key, value, { ttlMs, protect }));
+      await this.#keep((protect) => this.#items.setMarker(key, value, ttlMs, { protect }));
     } catch (error) {
       this.#late.owe(key, error, () => this.#raise(key, value, ttlMs), ttlMs);
       throw error;
@@ -44,7 +44,7 @@ export class Markers {
         const stored = await this.#items.getMarker(key);
         if (stored !== undefined && !(timeOf(stored.value) < timeOf(value))) return;
         const condition = stored === undefined ? ({ ifAbsent: true } as const) : { ifVersion: stored.version };
-        isDone = (await this.#items.setMarker(key, value, { ttlMs, protect, ...condition })) !== undefined;
+        isDone = (await this.#items.setMarker(key, value, ttlMs, { protect, ...condition })) !== undefined;
       }
     });
   }

@@ -9,7 +9,6 @@ import {
   type Keyspace,
   type MissCause,
   type SetOptions,
-  type Version,
 } from '../../index.js';
 import { type ClientSource, Connection } from './connection.js';
 import { isForeign, isRefusal, Warnings } from './warnings.js';
@@ -29,13 +28,6 @@ const STORE_DEFAULTS: ConnectOptions = { largeValues: true };
 
 /** Key, value, and lifetime in milliseconds: see LibraryItems.set. */
 export type Item = readonly [key: string, value: unknown, ttlMs: number | undefined];
-
-interface MarkerOptions {
-  readonly ttlMs: number;
-  readonly protect: boolean;
-  readonly ifAbsent?: true;
-  readonly ifVersion?: Version;
-}
 
 /** The connection of a library's store: to `client`, or else to a client with these options. */
 export function connectionOf(
@@ -115,8 +107,8 @@ export class LibraryItems {
   }
 
   /** A write of the library's bookkeeping, whose old value is better than none. Protection needs an expiry. */
-  setMarker(key: string, value: unknown, { ttlMs, ...rest }: MarkerOptions): Promise<unknown> {
-    const options = { ...rest, ttl: Math.min(ttlMs, TTL_MS_MAX), [KEEPS_OLD]: true };
+  setMarker(key: string, value: unknown, ttlMs: number, given: SetOptions): Promise<unknown> {
+    const options = { ...given, ttl: Math.min(ttlMs, TTL_MS_MAX), [KEEPS_OLD]: true };
     return this.#connection.run((client) => client.set(this.#keyOf(key), value, options));
   }
 

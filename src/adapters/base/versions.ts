@@ -8,8 +8,9 @@
  * bundled into the app may not be found, and then nothing is said.
  *
  * It reads package.json as a file, which many packages do not export, and in a way that bundlers do not follow.
- * Next.js loads this file in its edge runtime too, so it imports only types.
+ * Next.js loads this file in its edge runtime too, so it imports none of Node's modules.
  */
+import { attempt } from './failures.js';
 import type { Warnings } from './warnings.js';
 
 /** A package's supported versions: `from` is the oldest one, and `below` the first one beyond them. */
@@ -88,12 +89,3 @@ function ancestorsOf(path: string): string[] {
 const runtime = (): NodeJS.Process => Reflect.get(globalThis, 'process');
 
 const node = ((id: string) => runtime().getBuiltinModule(id)) as NodeJS.Process['getBuiltinModule'];
-
-/** A missing file or API means that the version is not to be found there. */
-function attempt<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
-}

@@ -6,6 +6,7 @@ import type { Journal } from '../../next-journal/journal.js';
 import { now } from '../../next-journal/ledger.js';
 import { isPageKey, sourceKeyOf } from '../../next-journal/pages.js';
 import { tagsOf } from '../../next-journal/tags.js';
+import { droppable } from '../base/failures.js';
 import { LOCAL } from '../base/local.js';
 import { isRefusal } from '../base/warnings.js';
 import { Leases, WAIT_MS } from './leases.js';
@@ -55,12 +56,6 @@ export interface Found<T> {
 }
 
 const isBuilt = ({ value, expiresAt }: Copy<Marks>): boolean => value.builtAt !== undefined || expiresAt === Infinity;
-
-/** Work that is begun in case it is needed. Its failure matters only if it is awaited. */
-function optional<T>(work: Promise<T>): Promise<T> {
-  work.catch(() => {});
-  return work;
-}
 
 export class ClusterCache {
   readonly #keys: Keyspace;
@@ -164,7 +159,7 @@ export class ClusterCache {
   #noteSource(key: string): void {
     const record = sourceKeyOf(key);
     const options = { ttl: LIFETIME_MS_MAX, ...LOCAL, [KEEPS_OLD]: true };
-    if (record !== undefined) void optional(this.#keys.set(record, Math.floor(now()), options));
+    if (record !== undefined) void droppable(this.#keys.set(record, Math.floor(now()), options));
   }
 
   #hold(key: string, load: Load): void {
@@ -188,7 +183,7 @@ export class ClusterCache {
     const { tags = [] } = reading;
     if (tags.length === 0) return this.#find(key, reading, kept, lookup);
     // If the journal was needed before, both reads share a round trip.
-    const vouched = kept?.needsJournal ? optional(this.#vouched(key, reading, kept)) : undefined;
+    const vouched = kept?.needsJournal ? droppable(this.#vouched(key, reading, kept)) : undefined;
     return (await this.#find(key, reading, kept, lookup)) ?? vouched ?? this.#vouched(key, reading, kept);
   }
 
@@ -256,7 +251,7 @@ export class ClusterCache {
     kept: Copy<T> | undefined,
   ): Promise<Found<T> | undefined> {
     // A sync may wait for an invalidation that is under way, and a miss must not.
-    const synced = kept?.needsJournal ? optional(this.#journal.sync()) : undefined;
+    const synced = kept?.needsJournal ? droppable(this.#journal.sync()) : undefined;
     const found = await this.#find<T>(key, { tags: [], build }, kept);
     if (found === undefined || found.copy.since === 0) return undefined;
     await (synced ?? this.#journal.sync());

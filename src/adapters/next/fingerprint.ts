@@ -3,8 +3,9 @@
  * every copy of a build, also for the standalone one, which has only the chunks that a route's trace lists.
  */
 import { createHash } from 'node:crypto';
-import { type Dirent, existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
+import { attempt } from '../base/failures.js';
 
 const MANIFESTS = ['../build-manifest.json', '../prerender-manifest.json', 'server-reference-manifest.json'];
 const TRACE = '.nft.json';
@@ -32,13 +33,7 @@ export function fingerprintOf(serverDistDir: string, withPages: boolean): string
 }
 
 /** Undefined: the build has no such file. */
-export function contentOf(file: string): Buffer | undefined {
-  try {
-    return readFileSync(file);
-  } catch {
-    return undefined;
-  }
-}
+export const contentOf = (file: string): Buffer | undefined => attempt(() => readFileSync(file));
 
 function tracedBy(trace: string): string[] {
   const { files = [] }: { files?: string[] } = JSON.parse(String(contentOf(trace) ?? '{}'));
@@ -46,13 +41,8 @@ function tracedBy(trace: string): string[] {
 }
 
 function filesIn(folder: string): string[] {
-  let entries: Dirent[];
-  try {
-    entries = readdirSync(folder, { withFileTypes: true });
-  } catch {
-    // An app may have only one of the routers.
-    return [];
-  }
+  // An app may have only one of the routers.
+  const entries = attempt(() => readdirSync(folder, { withFileTypes: true })) ?? [];
   return entries.flatMap((entry) => {
     if (!entry.isDirectory()) return join(folder, entry.name);
     return entry.name.endsWith('.segments') ? [] : filesIn(join(folder, entry.name));

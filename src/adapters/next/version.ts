@@ -1,4 +1,5 @@
 /** Checks the version of Next. The edge runtime loads this file too, so it imports none of Node's modules. */
+import { attempt } from '../base/failures.js';
 import { isBefore, type Supported } from '../base/versions.js';
 import type { Warnings } from '../base/warnings.js';
 
@@ -24,11 +25,8 @@ function versionOfNext(): string | undefined {
   const { argv, getBuiltinModule }: NodeJS.Process = Reflect.get(globalThis, 'process');
   const { createRequire } = getBuiltinModule('node:module');
   for (const path of [argv[1] ?? '', 'package.json']) {
-    try {
-      return createRequire(getBuiltinModule('node:fs').realpathSync(path))('next/package.json').version;
-    } catch {
-      // Next is not installed there.
-    }
+    const manifest = attempt(() => createRequire(getBuiltinModule('node:fs').realpathSync(path))('next/package.json'));
+    if (manifest !== undefined) return manifest.version;
   }
   return undefined;
 }

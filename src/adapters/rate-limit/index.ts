@@ -1,6 +1,7 @@
 /** `henge/rate-limit`: stores for express-rate-limit, @fastify/rate-limit and @nestjs/throttler. It imports none. */
 import { HengeError } from '../../index.js';
 import type { ClientSource, Connection } from '../base/connection.js';
+import { droppable } from '../base/failures.js';
 import { checkSettings, milliseconds, refuseScope } from '../base/settings.js';
 import { checkVersion } from '../base/versions.js';
 import { Counters, type Hits } from './counters.js';
@@ -69,13 +70,13 @@ export class HengeRateLimitStore {
 
   /** Forgets the hits of one key. */
   resetKey(key: string): Promise<void> {
-    return droppable(async () => this.#initialized().counters.reset(key));
+    return resetting(async () => this.#initialized().counters.reset(key));
   }
 
   /** Resets this limiter's counters. It scans the cluster. */
   resetAll(): Promise<void>;
   resetAll(scope?: unknown): Promise<void> {
-    return droppable(async () => {
+    return resetting(async () => {
       refuseScope('resetAll', scope);
       await this.#initialized().counters.resetAll();
     });
@@ -93,11 +94,7 @@ export class HengeRateLimitStore {
 }
 
 /** Apps drop the promise of a reset, since the limiter's types say void. Only a caller who waits gets the error. */
-function droppable(call: () => Promise<void>): Promise<void> {
-  const result = call();
-  result.catch(() => {});
-  return result;
-}
+const resetting = (call: () => Promise<void>): Promise<void> => droppable(call());
 
 const forExpress = ({ current, ttl }: Hits): ExpressHits => ({
   totalHits: current,
