@@ -5,7 +5,7 @@ import { droppable } from '../base/failures.js';
 import { checkSettings, milliseconds, refuseScope } from '../base/settings.js';
 import { checkVersion } from '../base/versions.js';
 import { Counters, type Hits } from './counters.js';
-import { checkOptions, connect, type RateLimitOptions } from './options.js';
+import { connect, type RateLimitOptions } from './options.js';
 
 export { HengeThrottlerStorage, type ThrottlerStorageOptions } from './throttler.js';
 export type { ThrottlerRecord } from './window.js';
@@ -37,9 +37,8 @@ export class HengeRateLimitStore {
 
   /** Without a `source`, the store finds its cluster by HENGE_URL or HENGE_SEEDS. */
   constructor(source: ClientSource | undefined, options: RateLimitOptions) {
-    checkOptions('HengeRateLimitStore', options);
+    this.#connection = connect('HengeRateLimitStore', source, options);
     this.prefix = `${encodeURIComponent(options.name)}:`;
-    this.#connection = connect(source);
     this.#options = options;
   }
 
@@ -136,9 +135,8 @@ interface FastifySettings {
  * for as long as it announces, and a new result of a `timeWindow` function applies from the key's next window on.
  */
 export function fastifyRateLimitStore(source: ClientSource | undefined, options: RateLimitOptions): FastifyStoreClass {
-  checkOptions('fastifyRateLimitStore', options);
+  const connection = connect('fastifyRateLimitStore', source, options);
   const { name, protect } = options;
-  const connection = connect(source);
 
   return class Store implements FastifyStore {
     readonly #settings: FastifySettings;

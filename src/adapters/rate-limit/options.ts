@@ -15,12 +15,9 @@ export interface RateLimitOptions {
   readonly protect?: boolean | undefined;
 }
 
-export function connect(source: ClientSource | undefined): Connection {
-  return new Connection(source, {}, new Warnings('henge/rate-limit'));
-}
-
-export function checkOptions(whose: string, options: RateLimitOptions | undefined, more: Rules = {}): void {
+/** Checks a store's options, and makes its connection. `more` has the rules for the store's further options. */
+export function connect(whose: string, source?: ClientSource, options?: RateLimitOptions, more?: Rules): Connection {
   checkSettings(whose, options ?? {}, { name: NAME, protect: BOOLEAN, ...more });
-  if (options?.name !== undefined) return;
+  if (options?.name !== undefined) return new Connection(source, {}, new Warnings('henge/rate-limit'));
   throw new HengeError('INVALID_ARGUMENT', `${whose} needs a name for its counters, as in (henge, { name: 'login' })`);
 }

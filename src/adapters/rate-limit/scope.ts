@@ -17,8 +17,8 @@ export class Scope {
   readonly #protect: boolean | undefined;
   readonly #connection: Connection;
   readonly #namespace: string;
-  #client: Keyspace | undefined;
-  #keys: Keyspace | undefined;
+  readonly #keys = new WeakMap<Keyspace, Keyspace>();
+  readonly #open = (client: Keyspace): Keyspace => client.namespace(this.#namespace);
 
   constructor(connection: Connection, parts: readonly string[], protect: boolean | undefined) {
     this.#protect = protect;
@@ -53,13 +53,7 @@ export class Scope {
   }
 
   run<T>(work: (keys: Keyspace) => Promise<T>): Promise<T> {
-    return this.#connection.run((client) => work(this.#keysOf(client)));
-  }
-
-  #keysOf(client: Keyspace): Keyspace {
-    if (this.#keys === undefined || client !== this.#client) this.#keys = client.namespace(this.#namespace);
-    this.#client = client;
-    return this.#keys;
+    return this.#connection.run((client) => work(this.#keys.getOrInsertComputed(client, this.#open)));
   }
 }
 

@@ -22,6 +22,10 @@ interface Stored extends SlidingWindow {
 interface Batch {
   readonly rules: Rule[];
   readonly records: Promise<ThrottlerRecord[]>;
+  /** Resolves to the records, or to the error. */
+  readonly ended: Promise<unknown>;
+  /** It still takes hits. */
+  isOpen: boolean;
 }
 
 /** An attempt fails only because another process has succeeded. */
@@ -34,10 +38,8 @@ const TIMEOUTS: readonly HengeErrorCode[] = ['DEADLINE', 'UNREACHABLE', 'NOT_REA
 
 export class SharedWindows {
   readonly #scope: Scope;
-  /** For each key, the batch that still takes hits. */
-  readonly #open = new Map<string, Batch>();
-  /** For each key, the end of its last batch: its records, or its error. */
-  readonly #last = new Map<string, Promise<unknown>>();
+  /** For each key, its last batch. */
+  readonly #last = new Map<string, Batch>();
 
   constructor(scope: Scope) {
     this.#scope = scope;
@@ -45,33 +47,29 @@ export class SharedWindows {
 
   async add(given: string, rule: Rule): Promise<ThrottlerRecord> {
     const key = keyOf(given);
-    const { rules, records } = this.#open.get(key) ?? this.#begin(key);
+    const last = this.#last.get(key);
+    const { rules, records } = last?.isOpen ? last : this.#begin(key, last?.ended);
     if (rules.length >= BATCH_HITS_MAX) throw new HengeError('QUEUE_FULL', 'too many hits of one key are waiting');
     const at = rules.push(rule) - 1;
     return (await records)[at] as ThrottlerRecord;
   }
 
-  #begin(key: string): Batch {
-    const previous = this.#last.get(key);
+  #begin(key: string, previous: Promise<unknown> | undefined): Batch {
     const rules: Rule[] = [];
-    const close = () => this.#open.get(key) === batch && this.#open.delete(key);
     const change = async (keys: Keyspace): Promise<ThrottlerRecord[]> => {
       const outcome = await previous;
-      close();
+      batch.isOpen = false;
       // These hits have waited with the batch before them, and must not wait for a second deadline.
       if (outcome instanceof HengeError && TIMEOUTS.includes(outcome.code)) throw outcome;
       return this.#scope.protecting((protect, wasRefused) => this.#apply(keys, key, rules, protect, wasRefused));
     };
     const records = this.#scope.runOn(key, change);
     const forget = (outcome: unknown) => {
-      close();
-      if (this.#last.get(key) === ended) this.#last.delete(key);
+      if (this.#last.get(key) === batch) this.#last.delete(key);
       return outcome;
     };
-    const ended = records.then(forget, forget);
-    const batch: Batch = { rules, records };
-    this.#open.set(key, batch);
-    this.#last.set(key, ended);
+    const batch: Batch = { rules, records, ended: records.then(forget, forget), isOpen: true };
+    this.#last.set(key, batch);
     return batch;
   }
 

@@ -3,7 +3,7 @@ import { HengeError } from '../../index.js';
 import type { ClientSource, Connection } from '../base/connection.js';
 import { BOOLEAN, finiteTtl } from '../base/settings.js';
 import { checkVersion } from '../base/versions.js';
-import { checkOptions, connect, type RateLimitOptions } from './options.js';
+import { connect, type RateLimitOptions } from './options.js';
 import { Scope } from './scope.js';
 import { SharedWindows } from './shared-windows.js';
 import type { ThrottlerRecord } from './window.js';
@@ -30,8 +30,7 @@ export class HengeThrottlerStorage {
 
   /** Without a `source`, the storage finds its cluster by HENGE_URL or HENGE_SEEDS. */
   constructor(source: ClientSource | undefined, options: ThrottlerStorageOptions) {
-    checkOptions('HengeThrottlerStorage', options, { skipOnError: BOOLEAN });
-    this.#connection = connect(source);
+    this.#connection = connect('HengeThrottlerStorage', source, options, { skipOnError: BOOLEAN });
     this.#windows = new SharedWindows(new Scope(this.#connection, [options.name, 'nest'], options.protect));
     this.#skipOnError = options.skipOnError ?? false;
   }

@@ -82,7 +82,6 @@ const TOUCH_AFTER_MS_MAX = 60_000;
  * session's cookie off with `null`, since JSON drops `undefined`.
  */
 export class HengeSessionStore extends Emitter {
-  readonly #warnings = new Warnings('henge/session');
   readonly #connection: Connection;
   readonly #options: SessionStoreOptions;
   readonly #records = new WeakMap<Keyspace, SessionRecords>();
@@ -96,7 +95,7 @@ export class HengeSessionStore extends Emitter {
   constructor(source?: ClientSource, options: SessionStoreOptions = {}) {
     super();
     checkSettings('HengeSessionStore', options, RULES);
-    this.#connection = new Connection(source, {}, this.#warnings);
+    this.#connection = new Connection(source, {}, new Warnings('henge/session'));
     this.#options = options;
   }
 
@@ -107,7 +106,7 @@ export class HengeSessionStore extends Emitter {
 
   /** @internal */
   set generate(generate: Generate | undefined) {
-    checkVersion(this.#warnings, EXPRESS_SESSION);
+    checkVersion(this.#connection.warnings, EXPRESS_SESSION);
     this.#express = generate && new ExpressSessions(generate.bind(this));
   }
 
@@ -263,7 +262,7 @@ export class HengeSessionStore extends Emitter {
 
   #jsonOf(session: object): string {
     if (!isOfFastify(session)) return JSON.stringify(withPlainCookie(session));
-    if (!this.#hasMetFastify) checkVersion(this.#warnings, FASTIFY_SESSION);
+    if (!this.#hasMetFastify) checkVersion(this.#connection.warnings, FASTIFY_SESSION);
     this.#hasMetFastify = true;
     return JSON.stringify(withoutOriginalExpires(session));
   }
@@ -277,16 +276,14 @@ export class HengeSessionStore extends Emitter {
   }
 
   #call<T>(work: (records: SessionRecords) => Promise<T>): Promise<T> {
-    return this.#connection.run((client) => work(this.#records.get(client) ?? this.#open(client)));
+    return this.#connection.run((client) => work(this.#records.getOrInsertComputed(client, this.#open)));
   }
 
-  #open(client: Keyspace): SessionRecords {
+  readonly #open = (client: Keyspace): SessionRecords => {
     const { name, protect = true, deadlineMs } = this.#options;
     const keys = client.namespace(name ? `session/${encodeURIComponent(name)}` : 'session');
-    const records = new SessionRecords(keys, { protect, deadlineMs }, this.#warnings);
-    this.#records.set(client, records);
-    return records;
-  }
+    return new SessionRecords(keys, { protect, deadlineMs }, this.#connection.warnings);
+  };
 }
 
 function report<T>(callback: SessionCallback<T> | undefined, result: Promise<T>): Promise<T> {

@@ -17,7 +17,7 @@
 
 import { LinkedMap } from '../../client/base/linked-map.js';
 import { KEEPS_OLD, MUST_LAST } from '../../client/base/write-marks.js';
-import { type Entry, HengeError, type Keyspace, type Version } from '../../index.js';
+import { HengeError, type Keyspace, type Version } from '../../index.js';
 import { failoverMsOf } from '../base/connection.js';
 import { LateWrites } from '../base/late-writes.js';
 import { finiteTtl } from '../base/settings.js';
@@ -312,7 +312,7 @@ export class SessionRecords {
   #read(id: string, options: Parameters<Keyspace['getEntry']>[1]): Promise<Stored | undefined> {
     const askedAt = Date.now();
     return this.#keys.getEntry(id, options).then(
-      (entry) => entry && storedOf(entry, askedAt),
+      (entry) => entry && new Stored(textOf(entry.value), entry.version, askedAt + entry.ttlMs),
       (error) => {
         if (!isForeign(error)) throw error;
         this.#warnings.foreign();
@@ -466,10 +466,6 @@ function replacing(stored: Stored | undefined, deadlineMs: number, mustLast = tr
   if (stored === undefined) options.ifAbsent = true;
   else options.ifVersion = stored.version;
   return options;
-}
-
-function storedOf({ value, version, ttlMs }: Entry<unknown>, askedAt: number): Stored {
-  return new Stored(textOf(value), version, askedAt + ttlMs);
 }
 
 function isSession(stored: Stored | undefined): stored is Stored {
