@@ -15,21 +15,19 @@ const FULL = "a node has no room for a tag's marker, so the store is cleared; ra
 const timeOf = (marker: unknown): number => Number(/^\{"value":(\d+)[,}]/.exec(String(marker))?.[1]);
 
 export class Markers {
-  readonly #items: LibraryItems;
-  readonly #warnings: Warnings;
   readonly #late = new LateWrites();
   /** The clear that has yet to begin. All markers that are refused until then share it. */
   #nextClear: Promise<void> | undefined;
   #lastClear: Promise<void> = Promise.resolve();
 
-  constructor(items: LibraryItems, warnings: Warnings) {
-    this.#items = items;
-    this.#warnings = warnings;
-  }
+  constructor(
+    private readonly items: LibraryItems,
+    private readonly warnings: Warnings,
+  ) {}
 
   async set(key: string, value: string, ttlMs: number): Promise<void> {
     try {
-      await this.#keep((protect) => this.#items.setMarker(key, value, ttlMs, { protect }));
+      await this.#keep((protect) => this.items.setMarker(key, value, ttlMs, { protect }));
     } catch (error) {
       this.#late.owe(key, error, () => this.#raise(key, value, ttlMs), ttlMs);
       throw error;
@@ -38,20 +36,20 @@ export class Markers {
 
   /** Another instance may have written a later marker meanwhile. */
   async #raise(key: string, value: string, ttlMs: number): Promise<void> {
-    if (Number.isNaN(timeOf(value)) && (await this.#items.getMarker(key)) !== undefined) await this.#clear();
+    if (Number.isNaN(timeOf(value)) && (await this.items.getMarker(key)) !== undefined) await this.#clear();
     await this.#keep(async (protect) => {
       for (let isDone = false; !isDone;) {
-        const stored = await this.#items.getMarker(key);
+        const stored = await this.items.getMarker(key);
         if (stored !== undefined && !(timeOf(stored.value) < timeOf(value))) return;
         const condition = stored === undefined ? ({ ifAbsent: true } as const) : { ifVersion: stored.version };
-        isDone = (await this.#items.setMarker(key, value, ttlMs, { protect, ...condition })) !== undefined;
+        isDone = (await this.items.setMarker(key, value, ttlMs, { protect, ...condition })) !== undefined;
       }
     });
   }
 
   async #keep(write: (protect: boolean) => Promise<unknown>): Promise<void> {
     if (await fits(write(true))) return;
-    this.#warnings.once('HENGE_RESERVE_FULL', FULL);
+    this.warnings.once('HENGE_RESERVE_FULL', FULL);
     await this.#clear();
     // The first layers of other instances still need the marker.
     if (!(await fits(write(true)))) await write(false);
@@ -60,7 +58,7 @@ export class Markers {
   #clear(): Promise<void> {
     const begin = (): Promise<void> => {
       this.#nextClear = undefined;
-      return this.#items.clear();
+      return this.items.clear();
     };
     this.#nextClear ??= this.#lastClear.then(begin, begin);
     this.#lastClear = this.#nextClear;

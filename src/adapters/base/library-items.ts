@@ -52,34 +52,30 @@ export function namespaceOf(library: string, name: string | undefined): string {
 }
 
 export class LibraryItems {
-  readonly #connection: Connection;
-  readonly #namespace: string;
-  /** The last set of each key that has one under way. */
-  readonly #sets: Map<string, Item>;
-
-  constructor(connection: Connection, namespace: string, sets: Map<string, Item> = new Map()) {
-    this.#sets = sets;
-    this.#connection = connection;
-    this.#namespace = namespace;
-  }
+  constructor(
+    private readonly connection: Connection,
+    private readonly namespace: string,
+    /** The last set of each key that has one under way. */
+    private readonly sets: Map<string, Item> = new Map(),
+  ) {}
 
   /** The keys that begin with `name:`. */
   within(name: string): LibraryItems {
-    return new LibraryItems(this.#connection, `${this.#namespace}:${name}`, this.#sets);
+    return new LibraryItems(this.connection, `${this.namespace}:${name}`, this.sets);
   }
 
   get<T>(key: string): Promise<T | undefined> {
-    return this.#connection.run((client) => this.#orMiss(client.get<T>(this.#keyOf(key)), key));
+    return this.connection.run((client) => this.#orMiss(client.get<T>(this.#keyOf(key)), key));
   }
 
   /** A read of the library's bookkeeping, which counts as neither hit nor miss. */
   getUncounted<T>(key: string): Promise<T | undefined> {
-    return this.#connection.run((client) => this.#orMiss(client.get<T>(this.#keyOf(key), { uncounted: true })));
+    return this.connection.run((client) => this.#orMiss(client.get<T>(this.#keyOf(key), { uncounted: true })));
   }
 
   /** Turns a hit of `get` into a miss. */
   reportMiss(key: string, cause: MissCause): void {
-    this.#connection.current?.reportRead(this.#keyOf(key), cause);
+    this.connection.current?.reportRead(this.#keyOf(key), cause);
   }
 
   getMany<T>(keys: readonly string[]): Promise<(T | undefined)[]> {
@@ -87,7 +83,7 @@ export class LibraryItems {
   }
 
   has(key: string): Promise<boolean> {
-    return this.#connection.run((client) => client.has(this.#keyOf(key)));
+    return this.connection.run((client) => client.has(this.#keyOf(key)));
   }
 
   hasMany(keys: readonly string[]): Promise<boolean[]> {
@@ -95,7 +91,7 @@ export class LibraryItems {
   }
 
   take<T>(key: string): Promise<T | undefined> {
-    return this.#connection.run((client) => this.#orMiss(client.take<T>(this.#keyOf(key)), key));
+    return this.connection.run((client) => this.#orMiss(client.take<T>(this.#keyOf(key)), key));
   }
 
   /**
@@ -103,18 +99,18 @@ export class LibraryItems {
    * is refused deletes its key too, as in memcached: libraries swallow the error, and would serve the old value.
    */
   set(...item: Item): Promise<void> {
-    return this.#connection.run((client) => this.#write(client, item));
+    return this.connection.run((client) => this.#write(client, item));
   }
 
   /** A write of the library's bookkeeping, whose old value is better than none. Protection needs an expiry. */
   setMarker(key: string, value: unknown, ttlMs: number, given: SetOptions): Promise<unknown> {
     const options = { ...given, ttl: Math.min(ttlMs, TTL_MS_MAX), [KEEPS_OLD]: true };
-    return this.#connection.run((client) => client.set(this.#keyOf(key), value, options));
+    return this.connection.run((client) => client.set(this.#keyOf(key), value, options));
   }
 
   /** For a late write, which must not open a client that the store has closed. */
   async getMarker(key: string): Promise<Entry<unknown> | undefined> {
-    const client = this.#connection.current;
+    const client = this.connection.current;
     if (client === undefined) throw new HengeError('CLOSED', 'the store is closed');
     return client.getEntry(this.#keyOf(key), { uncounted: true });
   }
@@ -124,7 +120,7 @@ export class LibraryItems {
     let refusal: unknown;
     const defer = (error: unknown): void => {
       if (!isRefusal(error)) throw error;
-      this.#connection.warnings.failed(error);
+      this.connection.warnings.failed(error);
       refusal ??= error;
     };
     await this.#inBatches(
@@ -136,7 +132,7 @@ export class LibraryItems {
   }
 
   delete(key: string): Promise<boolean> {
-    return this.#connection.run((client) => client.delete(this.#keyOf(key)));
+    return this.connection.run((client) => client.delete(this.#keyOf(key)));
   }
 
   deleteMany(keys: readonly string[]): Promise<boolean[]> {
@@ -148,24 +144,24 @@ export class LibraryItems {
   }
 
   async clear(): Promise<void> {
-    await this.#connection.run((client) => client.namespace(this.#namespace).clear());
+    await this.connection.run((client) => client.namespace(this.namespace).clear());
   }
 
   /** Each key once. A very long key comes in its short form, which names the same item. */
   keys(prefix: string): Promise<string[]> {
-    return this.#connection.run(async (client) => {
-      const keys = await Array.fromAsync(client.namespace(this.#namespace).scan({ prefix }), (key) => String(key));
+    return this.connection.run(async (client) => {
+      const keys = await Array.fromAsync(client.namespace(this.namespace).scan({ prefix }), (key) => String(key));
       return [...new Set(keys)];
     });
   }
 
   /** The caller sets the pace, so closing does not wait for the end of this. */
   async *entries<T>(): AsyncGenerator<[key: string, value: T], void> {
-    const keyspace = (await this.#connection.client()).namespace(this.#namespace);
+    const keyspace = (await this.connection.client()).namespace(this.namespace);
     try {
       for await (const [key, value] of keyspace.scan<T>({ values: true })) yield [String(key), value];
     } catch (error) {
-      this.#connection.warnings.failed(error);
+      this.connection.warnings.failed(error);
       throw error;
     }
   }
@@ -174,7 +170,7 @@ export class LibraryItems {
   #orMiss<T>(read: Promise<T>, countedKey?: string): Promise<T | undefined> {
     return read.catch((error) => {
       if (!isForeign(error)) throw error;
-      this.#connection.warnings.foreign();
+      this.connection.warnings.foreign();
       if (countedKey !== undefined) this.reportMiss(countedKey, 'absent');
       return undefined;
     });
@@ -183,15 +179,15 @@ export class LibraryItems {
   async #write(client: Keyspace, item: Item): Promise<void> {
     const [name, value, ttlMs] = item;
     const key = this.#keyOf(name);
-    this.#sets.set(key, item);
+    this.sets.set(key, item);
     try {
       await (ttlMs !== undefined && ttlMs <= 0 ? client.delete(key) : client.set(key, value, optionsOf(ttlMs)));
     } catch (error) {
       // A later set replaces the old value itself, and the delete would undo it.
-      if (isRefusal(error) && this.#sets.get(key) === item) await client.delete(key);
+      if (isRefusal(error) && this.sets.get(key) === item) await client.delete(key);
       throw error;
     } finally {
-      if (this.#sets.get(key) === item) this.#sets.delete(key);
+      if (this.sets.get(key) === item) this.sets.delete(key);
     }
   }
 
@@ -205,7 +201,7 @@ export class LibraryItems {
     writtenKeyOf?: (one: T) => string,
   ): Promise<R[]> {
     if (list.length === 0) return [];
-    return this.#connection.run(async (client) => {
+    return this.connection.run(async (client) => {
       const single = async (one: T): Promise<R> => call(client, one);
       const send = client.inBulk(single, list.length);
       const results: R[] = [];
@@ -224,8 +220,8 @@ export class LibraryItems {
 
   #keyOf(key: string): string {
     if (key.length * UTF8_BYTES_MAX <= KEY_BYTES_MAX || Buffer.byteLength(key) <= KEY_BYTES_MAX)
-      return `${this.#namespace}:${key}`;
-    return `${this.#namespace}:${key.slice(0, KEPT_CHARACTERS)}~${createHash('sha256').update(key).digest('hex')}`;
+      return `${this.namespace}:${key}`;
+    return `${this.namespace}:${key.slice(0, KEPT_CHARACTERS)}~${createHash('sha256').update(key).digest('hex')}`;
   }
 }
 

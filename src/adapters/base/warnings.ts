@@ -48,17 +48,15 @@ const TOO_LARGE =
 const writtenAt = new Map<string, number>();
 
 export class Warnings {
-  readonly #adapter: string;
-  readonly #write: (text: string, code: WarningCode) => void;
   #hasBadSettings = false;
   #failedAt = Number.NEGATIVE_INFINITY;
   #hasRecovered = true;
 
   /** `adapter` begins each text. By default the texts are process warnings. */
-  constructor(adapter: string, write: (text: string, code: WarningCode) => void = emitWarning) {
-    this.#adapter = adapter;
-    this.#write = write;
-  }
+  constructor(
+    private readonly adapter: string,
+    private readonly write: (text: string, code: WarningCode) => void = emitWarning,
+  ) {}
 
   once(code: WarningCode, text: string): void {
     this.#tell(code, text, Number.POSITIVE_INFINITY);
@@ -102,13 +100,13 @@ export class Warnings {
   }
 
   #tell(code: WarningCode, message: string, quietMs: number): void {
-    const text = `${this.#adapter}: ${message}`;
+    const text = `${this.adapter}: ${message}`;
     const trouble = code === 'HENGE_OUTAGE' ? text.replace(OF_ONE_REQUEST, '') : text;
     const [now, last] = [performance.now(), writtenAt.get(trouble)];
     if (last !== undefined && now - last < quietMs) return;
     writtenAt.set(trouble, now);
     if (writtenAt.size > TEXTS_MAX) writtenAt.delete(writtenAt.keys().next().value as string);
-    this.#write(text, code);
+    this.write(text, code);
   }
 }
 

@@ -16,8 +16,6 @@ const RETRY_MS = 500;
 const PENDING_MAX = 10_000;
 
 export class Breaker {
-  readonly #journal: Journal;
-  readonly #log: Log;
   /** For each tag, how long its entries may be served stale. 0: not at all. */
   #pending = new Map<string, number>();
   #sendingCount = 0;
@@ -27,9 +25,10 @@ export class Breaker {
   #isOpen = false;
   #isPendingTold = false;
 
-  constructor(journal: Journal, log: Log) {
-    this.#journal = journal;
-    this.#log = log;
+  constructor(
+    private readonly journal: Journal,
+    private readonly log: Log,
+  ) {
     process.once('exit', () => {
       if (this.#pending.size + this.#sendingCount === 0) return;
       log.tell(
@@ -51,7 +50,7 @@ export class Breaker {
     } catch (error) {
       // A refused or foreign value concerns one entry, not the cluster.
       if (error instanceof HengeError && !isRefusal(error) && !isForeign(error)) this.#open(error);
-      else this.#log.tellRarely((error as HengeError).code, `an entry is not cached: ${reasonOf(error)}`);
+      else this.log.tellRarely((error as HengeError).code, `an entry is not cached: ${reasonOf(error)}`);
       return undefined;
     }
   }
@@ -66,7 +65,7 @@ export class Breaker {
     await this.#delivery;
     if (!this.#isOpen) return;
     if (!this.#isPendingTold) {
-      this.#log.tell(
+      this.log.tell(
         'invalidations wait in this process until the cache is back; other instances may serve old entries.',
       );
     }
@@ -93,7 +92,7 @@ export class Breaker {
       for (const [staleMs, tags] of Map.groupBy(sending.keys(), (tag) => sending.get(tag) as number)) {
         while (tags.length > 0) {
           const batch = tags.splice(0, TAGS_MAX);
-          await this.#journal.invalidate(batch, staleMs, { keys });
+          await this.journal.invalidate(batch, staleMs, { keys });
           for (const tag of batch) sending.delete(tag);
         }
       }
@@ -106,15 +105,15 @@ export class Breaker {
   #open(error: unknown): void {
     if (this.#isOpen) return;
     this.#isOpen = true;
-    this.#log.warnings.failed(error);
+    this.log.warnings.failed(error);
     void this.#recover();
   }
 
   async #recover(): Promise<void> {
-    const { background } = this.#journal;
+    const { background } = this.journal;
     for (;;) {
       try {
-        await this.#journal.sync(background);
+        await this.journal.sync(background);
         await this.#delivery;
         while (this.#pending.size > 0) await this.#deliver(background);
         break;
@@ -124,6 +123,6 @@ export class Breaker {
     }
     this.#isOpen = false;
     this.#isPendingTold = false;
-    this.#log.recovered();
+    this.log.recovered();
   }
 }

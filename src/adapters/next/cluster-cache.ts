@@ -58,20 +58,18 @@ export interface Found<T> {
 const isBuilt = ({ value, expiresAt }: Copy<Marks>): boolean => value.builtAt !== undefined || expiresAt === Infinity;
 
 export class ClusterCache {
-  readonly #keys: Keyspace;
-  readonly #journal: Journal;
   readonly #leases: Leases;
-  readonly #decline: (key: string) => void;
   /** The loads for which this process has a lease, while others may wait for it. */
   readonly #held = new Map<string, Load>();
   #builtAt: number | undefined;
 
   /** `decline` is called for a key whose load has ended without a write. */
-  constructor(keys: Keyspace, journal: Journal, decline: (key: string) => void) {
-    this.#keys = keys;
-    this.#journal = journal;
+  constructor(
+    private readonly keys: Keyspace,
+    private readonly journal: Journal,
+    private readonly decline: (key: string) => void,
+  ) {
     this.#leases = new Leases(keys.namespace('lease'));
-    this.#decline = decline;
   }
 
   /** `kept` is the local copy of the value. A string is the former key, if only that has an item: read it instead. */
@@ -81,8 +79,8 @@ export class ClusterCache {
     kept?: Copy<T>,
   ): Promise<Found<T> | string | undefined> {
     // A read with tags would make the namespace's clock, and the journal could not tell that from an invalidation.
-    if (!this.#journal.isRead) await this.#journal.sync();
-    const lookup = new Lookup(this.#keys, key, reading.use, kept);
+    if (!this.journal.isRead) await this.journal.sync();
+    const lookup = new Lookup(this.keys, key, reading.use, kept);
     const stored = await this.#lookUp(key, reading, kept, lookup);
     const formerKey = lookup.hasItem ? undefined : reading.formerKey?.();
     if (formerKey !== undefined && formerKey !== key && !kept && (await this.#hasItem(formerKey))) return formerKey;
@@ -120,13 +118,12 @@ export class ClusterCache {
     // The stored page is due or invalidated anyway. Without it, the build's page could come back.
     const options = { ttl, ...LOCAL, [KEEPS_OLD]: isPageKey(key) };
     try {
-      if (tags === undefined) await this.#keys.set(key, value, options);
-      else if (stamp === undefined) await this.#keys.delete(key, LOCAL);
-      else
-        await this.#keys.set(key, { ...value, since: timeOfStamp(stamp) }, { ...options, tags: tagsOf(tags), stamp });
+      if (tags === undefined) await this.keys.set(key, value, options);
+      else if (stamp === undefined) await this.keys.delete(key, LOCAL);
+      else await this.keys.set(key, { ...value, since: timeOfStamp(stamp) }, { ...options, tags: tagsOf(tags), stamp });
     } catch (error) {
       if (isRefusal(error))
-        await this.#keys.set(key, REFUSED, { ttl, ...LOCAL }).catch(() => this.#keys.delete(key, LOCAL));
+        await this.keys.set(key, REFUSED, { ttl, ...LOCAL }).catch(() => this.keys.delete(key, LOCAL));
       throw error;
     }
     await this.#leases.release(key);
@@ -152,14 +149,14 @@ export class ClusterCache {
   async #hasItem(key: string): Promise<boolean> {
     let isUnusable = false;
     const options = { stale: true, uncounted: true, [ON_UNUSABLE]: () => (isUnusable = true) };
-    return (await this.#keys.getEntry(key, options)) !== undefined || isUnusable;
+    return (await this.keys.getEntry(key, options)) !== undefined || isUnusable;
   }
 
   /** The record travels with the write of a page. Only `henge explain` reads it, so its failure does not matter. */
   #noteSource(key: string): void {
     const record = sourceKeyOf(key);
     const options = { ttl: LIFETIME_MS_MAX, ...LOCAL, [KEEPS_OLD]: true };
-    if (record !== undefined) void droppable(this.#keys.set(record, Math.floor(now()), options));
+    if (record !== undefined) void droppable(this.keys.set(record, Math.floor(now()), options));
   }
 
   #hold(key: string, load: Load): void {
@@ -167,7 +164,7 @@ export class ClusterCache {
     const isHeld = () => this.#held.get(key) === load;
     setTimeout(() => isHeld() && this.#held.delete(key), WAIT_MS).unref();
     // The end of a response is announced outside its request's trace.
-    load.onEnd(AsyncResource.bind(() => isHeld() && this.#decline(key)));
+    load.onEnd(AsyncResource.bind(() => isHeld() && this.decline(key)));
   }
 
   /**
@@ -195,7 +192,7 @@ export class ClusterCache {
     lookup?: Lookup<T>,
   ): Promise<Found<T> | undefined> {
     const seenAt = now();
-    const clockMs = this.#journal.clockBefore(seenAt);
+    const clockMs = this.journal.clockBefore(seenAt);
     const uncounted = !lookup?.beginRead();
     const miss = (cause: MissCause) => void lookup?.noteItem(cause);
     const options = {
@@ -205,14 +202,14 @@ export class ClusterCache {
       uncounted,
       [ON_UNUSABLE]: miss,
     };
-    const entry = await this.#keys.getEntry<T & Marks>(key, options);
+    const entry = await this.keys.getEntry<T & Marks>(key, options);
     if (entry === undefined) return undefined;
     lookup?.noteItem();
     if ((entry.value.build ?? build) !== build) return miss('absent');
     const { value, version, ttlMs, isStale = false } = entry;
     const { since = 0, builtAt } = value;
     // An instance that started after the cluster lost its data may know less than this one.
-    if (builtAt !== undefined && this.#journal.ledger.judge(entry.tags ?? [], builtAt, seenAt) === 'dead')
+    if (builtAt !== undefined && this.journal.ledger.judge(entry.tags ?? [], builtAt, seenAt) === 'dead')
       return miss('invalidated');
     const [checkedAt, expiresAt] = [isStale ? 0 : clockMs, seenAt + ttlMs];
     const needsJournal = version === kept?.version && kept.needsJournal;
@@ -228,18 +225,18 @@ export class ClusterCache {
     stored: Found<T> | undefined,
   ): Promise<Found<T> | undefined> {
     if (isBuilt(kept) || (stored !== undefined && !isBuilt(stored.copy))) return undefined;
-    const stamp = await this.#journal.sync();
-    const verdict = tags ? this.#journal.judge(tagsOf([...kept.tags, ...tags]), kept.since, kept.checkedAt) : 'fresh';
+    const stamp = await this.journal.sync();
+    const verdict = tags ? this.journal.judge(tagsOf([...kept.tags, ...tags]), kept.since, kept.checkedAt) : 'fresh';
     const ttl = Math.floor(kept.expiresAt - now());
     if (verdict === 'dead' || ttl <= 0) return undefined;
     // An invalidated entry is still there. It may be newer than the copy, and have other tags.
-    if (stored === undefined && (await this.#keys.touch(key, ttl, EVEN_INVALIDATED))) return undefined;
+    if (stored === undefined && (await this.keys.touch(key, ttl, EVEN_INVALIDATED))) return undefined;
     // Only pages are stored again. A new stamp would hide the invalidations of other paths that read a value.
     if (verdict === 'fresh' && tags?.length === 0) {
       const ifVersion = stored?.copy.version;
       const condition = ifVersion === undefined ? { ifAbsent: true as const } : { ifVersion };
       const value = { ...kept.value, since: timeOfStamp(stamp) };
-      await this.#keys.set(key, value, { ttl, tags: kept.tags, stamp, ...condition, ...LOCAL }).catch(() => {});
+      await this.keys.set(key, value, { ttl, tags: kept.tags, stamp, ...condition, ...LOCAL }).catch(() => {});
     }
     return { copy: kept, isStale: verdict === 'stale' };
   }
@@ -251,11 +248,11 @@ export class ClusterCache {
     kept: Copy<T> | undefined,
   ): Promise<Found<T> | undefined> {
     // A sync may wait for an invalidation that is under way, and a miss must not.
-    const synced = kept?.needsJournal ? droppable(this.#journal.sync()) : undefined;
+    const synced = kept?.needsJournal ? droppable(this.journal.sync()) : undefined;
     const found = await this.#find<T>(key, { tags: [], build }, kept);
     if (found === undefined || found.copy.since === 0) return undefined;
-    await (synced ?? this.#journal.sync());
-    const verdict = this.#journal.judge(tagsOf([...found.copy.tags, ...tags]), found.copy.since);
+    await (synced ?? this.journal.sync());
+    const verdict = this.journal.judge(tagsOf([...found.copy.tags, ...tags]), found.copy.since);
     if (verdict === 'dead') return undefined;
     return { copy: { ...found.copy, needsJournal: true }, isStale: found.isStale || verdict === 'stale' };
   }
@@ -267,10 +264,10 @@ export class ClusterCache {
     build?: string,
   ): Promise<Found<T> | undefined> {
     // An invalidated entry is still there. It may be newer than the build's copy, and have other tags.
-    if (built === undefined || (await this.#keys.touch(key, LIFETIME_MS_MAX, EVEN_INVALIDATED))) return undefined;
+    if (built === undefined || (await this.keys.touch(key, LIFETIME_MS_MAX, EVEN_INVALIDATED))) return undefined;
     this.#builtAt ??= await this.#earliest(`built:${build}`, built.since);
-    const stamp = await this.#journal.sync();
-    const verdict = this.#journal.judge(built.tags, this.#builtAt);
+    const stamp = await this.journal.sync();
+    const verdict = this.journal.judge(built.tags, this.#builtAt);
     if (verdict === 'dead') return undefined;
     if (verdict === 'stale') return { copy: { ...built, since: this.#builtAt }, isStale: true };
     const since = timeOfStamp(stamp);
@@ -278,16 +275,16 @@ export class ClusterCache {
     const options = { ttl: LIFETIME_MS_MAX, tags: built.tags, stamp, ifAbsent: true, ...LOCAL } as const;
     this.#noteSource(key);
     // If the page cannot be stored, it is read from the build again.
-    await this.#keys.set(key, value, options).catch(() => {});
+    await this.keys.set(key, value, options).catch(() => {});
     return { copy: { ...built, since }, isStale: false };
   }
 
   /** The copy of a build may have later file times than the build, so instances agree on the earliest. */
   async #earliest(key: string, time: number): Promise<number> {
-    const entry = await this.#keys.getEntry<number>(key, { uncounted: true });
+    const entry = await this.keys.getEntry<number>(key, { uncounted: true });
     const earliest = Math.min(time, entry?.value ?? time);
     const condition = entry === undefined ? { ifAbsent: true as const } : { ifVersion: entry.version };
-    await this.#keys.set(key, earliest, { ttl: LIFETIME_MS_MAX, ...condition, ...LOCAL }).catch(() => {});
+    await this.keys.set(key, earliest, { ttl: LIFETIME_MS_MAX, ...condition, ...LOCAL }).catch(() => {});
     return earliest;
   }
 }

@@ -10,25 +10,22 @@ import { keyOf, lifetimeMsOf, type Store } from './store.js';
 type Stored = Omit<FunctionEntry, 'value'> & { readonly bytes: Uint8Array };
 
 export class FunctionCache {
-  readonly #store: Store;
-  readonly #loads: Loads;
-  readonly #build: () => Build | undefined;
   readonly #writes = new Map<string, Promise<void>>();
 
-  constructor(store: Store, loads: Loads, build: () => Build | undefined) {
-    this.#store = store;
-    this.#loads = loads;
-    this.#build = build;
-  }
+  constructor(
+    private readonly store: Store,
+    private readonly loads: Loads,
+    private readonly build: () => Build | undefined,
+  ) {}
 
   async get(cacheKey: string, softTags: readonly string[]): Promise<FunctionEntry | undefined> {
     const { key, build } = this.#placeOf(cacheKey);
     await this.#writes.get(key);
     const dueAt = ({ timestamp, revalidate }: Stored) => timestamp + revalidate * 1_000;
-    const { needsFresh } = this.#loads;
+    const { needsFresh } = this.loads;
     const usableUntil = (stored: Stored) => (needsFresh ? dueAt(stored) : stored.timestamp + stored.expire * 1_000);
-    const reading = { tags: softTags, build, load: this.#loads.current(), use: { needsFresh, usableUntil } };
-    const found = await this.#store.read(key, reading, dueAt);
+    const reading = { tags: softTags, build, load: this.loads.current(), use: { needsFresh, usableUntil } };
+    const found = await this.store.read(key, reading, dueAt);
     if (found === undefined) return undefined;
     const { bytes, revalidate, tags, stale, timestamp, expire } = found.value;
     const value = new ReadableStream<Uint8Array>({
@@ -51,7 +48,7 @@ export class FunctionCache {
 
   /** A key has a hash of the function's code, or else the id of its build. Several builds may have that id. */
   #placeOf(cacheKey: string): { key: string; build?: string } {
-    const build = this.#build();
+    const build = this.build();
     if (!build?.isNamedIn(cacheKey)) return { key: keyOf('function', cacheKey) };
     return { key: keyOf('function', build.scope + cacheKey), build: build.fingerprint };
   }
@@ -59,14 +56,14 @@ export class FunctionCache {
   async #write(key: string, entry: Promise<FunctionEntry>, build: string | undefined): Promise<void> {
     const stored = await entry
       .then((loaded) => {
-        this.#store.stamps.endShared(loaded.timestamp);
+        this.store.stamps.endShared(loaded.timestamp);
         return storedOf(loaded);
       })
       // Next reports the failure of a function itself.
       .catch(() => undefined);
-    if (stored === undefined || stored.expire <= 0) return this.#store.decline(key);
+    if (stored === undefined || stored.expire <= 0) return this.store.decline(key);
     const { tags, timestamp: startedAt, expire } = stored;
-    await this.#store.write(key, { ...stored, build }, { tags, startedAt, ttlMs: lifetimeMsOf(expire) });
+    await this.store.write(key, { ...stored, build }, { tags, startedAt, ttlMs: lifetimeMsOf(expire) });
   }
 }
 

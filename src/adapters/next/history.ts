@@ -15,18 +15,16 @@ import { contentOf } from './fingerprint.js';
 const SAVE_MS = 250;
 
 export class HistoryFile {
-  readonly #path: string;
   readonly #draft: string;
-  readonly #journal: Journal;
-  readonly #own: Ledger;
   #savedState = '';
 
   /** `own` has the invalidations of this process, which the journal may lack. */
-  constructor(path: string, journal: Journal, own: Ledger) {
-    this.#path = path;
+  constructor(
+    private readonly path: string,
+    private readonly journal: Journal,
+    private readonly own: Ledger,
+  ) {
     this.#draft = `${path}.${randomUUID()}`;
-    this.#journal = journal;
-    this.#own = own;
     const history = historyIn(path);
     if (history !== undefined) journal.inherit(history);
   }
@@ -44,29 +42,29 @@ export class HistoryFile {
   }
 
   get #state(): string {
-    return [this.#journal.rowsSince, this.#journal.ledger.changes, this.#own.changes].join();
+    return [this.journal.rowsSince, this.journal.ledger.changes, this.own.changes].join();
   }
 
   get #text(): string {
     const all = new Ledger();
-    for (const row of [...this.#own.rows, ...this.#journal.ledger.rows]) all.add(row);
-    const since = Math.max(this.#journal.rowsSince, this.#own.forgottenUntil, all.forgottenUntil);
+    for (const row of [...this.own.rows, ...this.journal.ledger.rows]) all.add(row);
+    const since = Math.max(this.journal.rowsSince, this.own.forgottenUntil, all.forgottenUntil);
     return JSON.stringify({ since, rows: all.rows } satisfies History);
   }
 
   async #save(): Promise<void> {
-    await mkdir(dirname(this.#path), { recursive: true });
+    await mkdir(dirname(this.path), { recursive: true });
     await writeFile(this.#draft, this.#text);
-    await rename(this.#draft, this.#path);
+    await rename(this.#draft, this.path);
   }
 
   #saveAtExit(): void {
     if (this.#state === this.#savedState) return;
     try {
-      mkdirSync(dirname(this.#path), { recursive: true });
+      mkdirSync(dirname(this.path), { recursive: true });
       // A save may be under way in the usual draft.
       writeFileSync(`${this.#draft}.last`, this.#text);
-      renameSync(`${this.#draft}.last`, this.#path);
+      renameSync(`${this.#draft}.last`, this.path);
     } catch {
       // The folder is read-only.
     }

@@ -19,22 +19,19 @@ const POLL_MS_MAX = 100;
 const REPLACING = { ...LOCAL, [KEEPS_OLD]: true };
 
 export class Leases {
-  readonly #keys: Keyspace;
   readonly #owner = randomUUID();
 
-  constructor(keys: Keyspace) {
-    this.#keys = keys;
-  }
+  constructor(private readonly keys: Keyspace) {}
 
   /**
    * Takes the lease and resolves to true, or waits while a young one is held. The caller waits for this process only
    * while `awaitsOwn` says so, because a load here may be waiting for the caller.
    */
   async takeOrAwait(key: string, awaitsOwn: () => boolean = () => false): Promise<boolean> {
-    if (await this.#keys.set(key, this.#owner, { ifAbsent: true, ttl: LIFE_MS, ...LOCAL })) return true;
+    if (await this.keys.set(key, this.#owner, { ifAbsent: true, ttl: LIFE_MS, ...LOCAL })) return true;
     const startedAt = uptimeMs();
     for (let waitedMs = 0; waitedMs < WAIT_MS; waitedMs = uptimeMs() - startedAt) {
-      const lease = await this.#keys.getEntry(key, { uncounted: true });
+      const lease = await this.keys.getEntry(key, { uncounted: true });
       if (lease === undefined || lease.ttlMs <= LIFE_MS - WAIT_MS) break;
       if (lease.value === this.#owner && !awaitsOwn()) break;
       await sleep(Math.min(Math.max(waitedMs / 8, POLL_MS_MIN), POLL_MS_MAX));
@@ -44,16 +41,16 @@ export class Leases {
 
   /** Takes the lease, whoever has it. */
   async seize(key: string): Promise<void> {
-    await this.#keys.set(key, this.#owner, { ttl: LIFE_MS, ...REPLACING });
+    await this.keys.set(key, this.#owner, { ttl: LIFE_MS, ...REPLACING });
   }
 
   /** The key has a value. */
   async release(key: string): Promise<void> {
-    await this.#keys.delete(key, LOCAL);
+    await this.keys.delete(key, LOCAL);
   }
 
   /** The key gets no value: ages its lease, so that nobody waits. */
   async abandon(key: string): Promise<void> {
-    await this.#keys.set(key, this.#owner, { ttl: LIFE_MS - WAIT_MS, ...REPLACING });
+    await this.keys.set(key, this.#owner, { ttl: LIFE_MS - WAIT_MS, ...REPLACING });
   }
 }

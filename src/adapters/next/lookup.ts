@@ -17,19 +17,18 @@ export interface Use<T> {
 }
 
 export class Lookup<T> {
-  readonly #keys: Keyspace;
-  readonly #key: string;
-  readonly #use: Use<T> | undefined;
   readonly #countsFirstRead: boolean;
   #reads = 0;
   /** Whether the deciding read has met an item, and why it could not use that. */
   #hasItem = false;
   #cause: MissCause | undefined;
 
-  constructor(keys: Keyspace, key: string, use: Use<T> | undefined, kept: Copy<T> | undefined) {
-    this.#keys = keys;
-    this.#key = key;
-    this.#use = use;
+  constructor(
+    private readonly keys: Keyspace,
+    private readonly key: string,
+    private readonly use: Use<T> | undefined,
+    kept: Copy<T> | undefined,
+  ) {
     this.#countsFirstRead = use !== undefined && kept !== undefined && !kept.isLocal && kept.expiresAt > now();
   }
 
@@ -53,15 +52,15 @@ export class Lookup<T> {
   }
 
   end(found: { readonly copy: Copy<T>; readonly isStale: boolean } | undefined): void {
-    if (this.#use === undefined) return;
-    const cause = found === undefined ? this.#cause : refusalOf(this.#use, found.copy.value, found.isStale);
+    if (this.use === undefined) return;
+    const cause = found === undefined ? this.#cause : refusalOf(this.use, found.copy.value, found.isStale);
     if (this.#countsFirstRead && !this.#hasItem) return;
     if (!this.#countsFirstRead) {
       // A cause needs a hit to correct, and the node has no item for these.
       const lacksItem = found?.copy.isLocal || cause === 'evicted';
-      this.#keys.reportRead(this.#key, lacksItem ? 'nearHit' : 'read');
+      this.keys.reportRead(this.key, lacksItem ? 'nearHit' : 'read');
     }
-    if (cause !== undefined) this.#keys.reportRead(this.#key, cause);
+    if (cause !== undefined) this.keys.reportRead(this.key, cause);
   }
 }
 

@@ -34,22 +34,20 @@ interface Read {
 }
 
 export class ResponseCache {
-  readonly #parts: Parts;
-  readonly #headers: RequestHeaders;
-  readonly #startedAt: number;
   readonly #isRevalidation: boolean;
   /** The first read of each key. Next loads after it, and does not tell set() when. */
   readonly #reads = new Map<string, Read>();
 
-  constructor(parts: Parts, headers: RequestHeaders, startedAt: number) {
-    this.#parts = parts;
-    this.#headers = headers;
-    this.#startedAt = startedAt;
+  constructor(
+    private readonly parts: Parts,
+    private readonly headers: RequestHeaders,
+    private readonly startedAt: number,
+  ) {
     this.#isRevalidation = parts.build?.isRevalidation(headers) ?? false;
   }
 
   async get(cacheKey: string, context: ReadContext): Promise<ResponseEntry | undefined> {
-    const { store, loads } = this.#parts;
+    const { store, loads } = this.parts;
     const key = this.#keyOf(context.kind, cacheKey);
     if (context.kind === 'FETCH') return this.#getFetch(key, cacheKey, context);
     // Images have no tags, and share one instance for the life of the process.
@@ -60,12 +58,12 @@ export class ResponseCache {
   }
 
   async set(cacheKey: string, value: ResponseEntry['value'], context: WriteContext): Promise<void> {
-    const { store, retries, build } = this.#parts;
+    const { store, retries, build } = this.parts;
     const { cacheControl, tags = [] } = context;
     const key = this.#keyOf(value?.kind, cacheKey);
     const entry: ResponseEntry = { value, lastModified: now(), ...(cacheControl && { cacheControl }) };
     const read = this.#reads.get(key);
-    const startedAt = read?.endedAt ?? revalidations.get(this.#headers) ?? this.#startedAt;
+    const startedAt = read?.endedAt ?? revalidations.get(this.headers) ?? this.startedAt;
     const ttlMs = lifetimeMsOf(cacheControl?.expire);
     if (ttlMs === 0) return store.decline(key);
     if (value?.kind === 'IMAGE') return store.write(key, entry, { ttlMs, startedAt });
@@ -80,24 +78,24 @@ export class ResponseCache {
   }
 
   async #getFetch(key: string, cacheKey: string, context: ReadContext): Promise<ResponseEntry | undefined> {
-    const { store, loads } = this.#parts;
+    const { store, loads } = this.parts;
     const { tags = [], softTags = [], revalidate } = context;
     const dueAt = ({ lastModified, value }: ResponseEntry) =>
       lastModified + (revalidate || value?.revalidate || Infinity) * 1_000;
     const use = loads.needsFresh ? { needsFresh: true, usableUntil: dueAt } : {};
-    const reading = { tags: [...tags, ...softTags], load: loads.current(this.#headers, cacheKey), use };
+    const reading = { tags: [...tags, ...softTags], load: loads.current(this.headers, cacheKey), use };
     const found = await store.read(key, reading, dueAt);
     this.#noteRead(key, undefined);
     return found?.isStale ? staleFetch(found.value, context) : found?.value;
   }
 
   async #getPage(key: string, cacheKey: string, context: ReadContext): Promise<ResponseEntry | undefined> {
-    const { store, loads, retries, build } = this.#parts;
+    const { store, loads, retries, build } = this.parts;
     const dueAt = (stored: ResponseEntry) => {
       const { lastModified, cacheControl } = retries.postponed(key, stored) ?? stored;
       return this.#isRevalidation ? 0 : lastModified + (cacheControl?.revalidate || Infinity) * 1_000;
     };
-    const load = this.#isRevalidation ? undefined : loads.current(this.#headers);
+    const load = this.#isRevalidation ? undefined : loads.current(this.headers);
     const built = () => this.#builtCopy(cacheKey, context);
     const use = this.#isRevalidation ? undefined : { usableUntil: expiryOf };
     const formerKey = () => this.#hashedKeyOf(cacheKey);
@@ -108,11 +106,11 @@ export class ResponseCache {
       return retries.postponed(key, entry) ?? (found.isStale ? stalePage(entry) : entry);
     }
 
-    if (context.kind === 'PAGES') missedPages.set(this.#headers, key);
+    if (context.kind === 'PAGES') missedPages.set(this.headers, key);
     // Next would take this miss for the build's 404. A lastModified of -1 makes it render the page.
     if (build?.lacks(cacheKey, context)) return { value: null, lastModified: -1 };
     // Next renders nothing then, but another build may have the page.
-    if (this.#isRevalidation && this.#headers[ONLY_GENERATED_HEADER]) {
+    if (this.#isRevalidation && this.headers[ONLY_GENERATED_HEADER]) {
       await store.invalidate(renewedTagsOf(cacheKey, context.kind), 0);
     }
     return undefined;
@@ -123,13 +121,13 @@ export class ResponseCache {
    * This request does not store the page, so nobody must wait for it.
    */
   async #getFallback(cacheKey: string, context: ReadContext): Promise<ResponseEntry | undefined> {
-    const key = missedPages.get(this.#headers);
-    if (key !== undefined) await this.#parts.store.release(key);
-    return this.#parts.build?.page(cacheKey, context);
+    const key = missedPages.get(this.headers);
+    if (key !== undefined) await this.parts.store.release(key);
+    return this.parts.build?.page(cacheKey, context);
   }
 
   async #builtCopy(cacheKey: string, context: ReadContext): Promise<Copy<ResponseEntry> | undefined> {
-    const { build } = this.#parts;
+    const { build } = this.parts;
     const value = await build?.page(cacheKey, context);
     if (build === undefined || value === undefined) return undefined;
     const tags = tagsOf(tagsOfPage(cacheKey, value));
@@ -138,19 +136,19 @@ export class ResponseCache {
 
   #noteRead(key: string, entry: ResponseEntry | undefined): void {
     if (!this.#reads.has(key)) this.#reads.set(key, { endedAt: now(), entry });
-    if (this.#isRevalidation && !revalidations.has(this.#headers)) revalidations.set(this.#headers, now());
+    if (this.#isRevalidation && !revalidations.has(this.headers)) revalidations.set(this.headers, now());
   }
 
   /** Fetches and images outlive a deployment. */
   #keyOf(kind: string | undefined, cacheKey: string): string {
     if (kind === 'FETCH' || kind === 'IMAGE') return keyOf(kind.toLowerCase(), cacheKey);
-    const source = hashOf((this.#parts.build?.name ?? '') + sourceOf(cacheKey));
+    const source = hashOf((this.parts.build?.name ?? '') + sourceOf(cacheKey));
     return (cacheKey.includes('/$/') && pageKeyOf(routeOf(cacheKey), source)) || this.#hashedKeyOf(cacheKey);
   }
 
   /** The key of a page whose route fits into none. Older adapters use it for all pages. */
   #hashedKeyOf(cacheKey: string): string {
-    return keyOf('page', (this.#parts.build?.name ?? '') + cacheKey);
+    return keyOf('page', (this.parts.build?.name ?? '') + cacheKey);
   }
 }
 

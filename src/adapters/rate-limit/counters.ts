@@ -2,10 +2,9 @@
  * Fixed-window counters. A node counts atomically, and the request that creates a counter gives it its expiry, so
  * counts are exact across processes and no app's clock is compared.
  */
-import type { Connection } from '../base/connection.js';
 import { LOCAL } from '../base/local.js';
 import { finiteTtl } from '../base/settings.js';
-import { keyOf, Scope } from './scope.js';
+import { keyOf, type Scope } from './scope.js';
 
 export interface Hits {
   readonly current: number;
@@ -14,18 +13,13 @@ export interface Hits {
 }
 
 export class Counters {
-  readonly #scope: Scope;
-
-  /** Counters with equal `scope` are the same in every process. */
-  constructor(connection: Connection, scope: readonly string[], protect: boolean | undefined) {
-    this.#scope = new Scope(connection, scope, protect);
-  }
+  constructor(private readonly scope: Scope) {}
 
   /** Counts a hit. If `penaltyOf` returns milliseconds for the new count, the window ends that long from now. */
   add(given: string, windowMs: number, penaltyOf?: (current: number) => number | undefined): Promise<Hits> {
     const key = keyOf(given);
-    return this.#scope.runOn(key, async (keys) => {
-      const { value, ttlMs } = await this.#scope.protecting((protect) =>
+    return this.scope.runOn(key, async (keys) => {
+      const { value, ttlMs } = await this.scope.protecting((protect) =>
         keys.incrementEntry(key, 1, { ttl: finiteTtl(windowMs), protect, local: true }),
       );
       // A refund can take a counter below zero for a moment.
@@ -41,7 +35,7 @@ export class Counters {
 
   /** Takes a hit back. Creates no counter, and leaves none below zero. */
   refund(key: string): Promise<Hits | undefined> {
-    return this.#scope.runOn(keyOf(key), async (keys) => {
+    return this.scope.runOn(keyOf(key), async (keys) => {
       const count = await keys.incrementEntry(keyOf(key), -1, { create: false, ...LOCAL });
       if (count === undefined) return undefined;
       if (count.value < 0) await keys.increment(keyOf(key), 1, { create: false, ...LOCAL });
@@ -51,17 +45,17 @@ export class Counters {
 
   async read(key: string): Promise<Hits | undefined> {
     // A read with a level bypasses the near cache.
-    const entry = await this.#scope.runOn(keyOf(key), (keys) =>
+    const entry = await this.scope.runOn(keyOf(key), (keys) =>
       keys.getEntry<number>(keyOf(key), { read: 'primary', uncounted: true }),
     );
     return typeof entry?.value === 'number' ? { current: Math.max(entry.value, 0), ttl: entry.ttlMs } : undefined;
   }
 
   async reset(key: string): Promise<void> {
-    await this.#scope.run((keys) => keys.delete(keyOf(key), LOCAL));
+    await this.scope.run((keys) => keys.delete(keyOf(key), LOCAL));
   }
 
   async resetAll(): Promise<void> {
-    await this.#scope.run((keys) => keys.clear(LOCAL));
+    await this.scope.run((keys) => keys.clear(LOCAL));
   }
 }

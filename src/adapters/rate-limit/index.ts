@@ -6,6 +6,7 @@ import { checkSettings, milliseconds, refuseScope } from '../base/settings.js';
 import { checkVersion } from '../base/versions.js';
 import { Counters, type Hits } from './counters.js';
 import { connect, type RateLimitOptions } from './options.js';
+import { Scope } from './scope.js';
 
 export { HengeThrottlerStorage, type ThrottlerStorageOptions } from './throttler.js';
 export type { ThrottlerRecord } from './window.js';
@@ -47,7 +48,8 @@ export class HengeRateLimitStore {
     checkSettings('rateLimit', { windowMs }, { windowMs: milliseconds(0) });
     const { name, protect } = this.#options;
     Object.assign(this, { prefix: `${encodeURIComponent(name)}/${windowMs}:` });
-    this.#window = { ms: windowMs, counters: new Counters(this.#connection, [name, String(windowMs)], protect) };
+    const scope = new Scope(this.#connection, [name, String(windowMs)], protect);
+    this.#window = { ms: windowMs, counters: new Counters(scope) };
   }
 
   async increment(key: string): Promise<ExpressHits> {
@@ -147,7 +149,7 @@ export function fastifyRateLimitStore(source: ClientSource | undefined, options:
     constructor(settings: FastifySettings, scope?: readonly string[]) {
       if (scope === undefined) checkVersion(connection.warnings, FASTIFY);
       this.#settings = settings;
-      this.#counters = new Counters(connection, [name, ...(scope ?? ['global'])], protect);
+      this.#counters = new Counters(new Scope(connection, [name, ...(scope ?? ['global'])], protect));
     }
 
     static close(): Promise<void> {

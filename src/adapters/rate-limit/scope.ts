@@ -13,16 +13,16 @@ const KEY_LENGTH_MAX = 256;
 const FULL = "a node's reserve is full, so it may evict new counters; raise --memory or shorten the windows";
 
 export class Scope {
-  /** The option `protect`. */
-  readonly #protect: boolean | undefined;
-  readonly #connection: Connection;
   readonly #namespace: string;
   readonly #keys = new WeakMap<Keyspace, Keyspace>();
   readonly #open = (client: Keyspace): Keyspace => client.namespace(this.#namespace);
 
-  constructor(connection: Connection, parts: readonly string[], protect: boolean | undefined) {
-    this.#protect = protect;
-    this.#connection = connection;
+  constructor(
+    private readonly connection: Connection,
+    parts: readonly string[],
+    /** The option `protect`. */
+    private readonly protect: boolean | undefined,
+  ) {
     // Escaped, so that no scope begins another, and braces do not put all counters on one node.
     this.#namespace = ['rate-limit', ...parts].map((part) => encodeURIComponent(part)).join('/');
   }
@@ -34,7 +34,7 @@ export class Scope {
         return await work(keys);
       } catch (error) {
         if (!isForeign(error)) throw error;
-        this.#connection.warnings.foreign();
+        this.connection.warnings.foreign();
         await keys.delete(key, LOCAL);
         return work(keys);
       }
@@ -44,16 +44,16 @@ export class Scope {
   /** By default a full reserve fails no request, or a flood of keys would lock all new visitors out. */
   async protecting<T>(write: (protect: boolean, wasRefused: boolean) => Promise<T>): Promise<T> {
     try {
-      return await write(this.#protect ?? true, false);
+      return await write(this.protect ?? true, false);
     } catch (error) {
-      if (this.#protect !== undefined || !(error instanceof HengeError && error.code === 'PROTECTED_FULL')) throw error;
-      this.#connection.warnings.once('HENGE_RESERVE_FULL', FULL);
+      if (this.protect !== undefined || !(error instanceof HengeError && error.code === 'PROTECTED_FULL')) throw error;
+      this.connection.warnings.once('HENGE_RESERVE_FULL', FULL);
       return write(false, true);
     }
   }
 
   run<T>(work: (keys: Keyspace) => Promise<T>): Promise<T> {
-    return this.#connection.run((client) => work(this.#keys.getOrInsertComputed(client, this.#open)));
+    return this.connection.run((client) => work(this.#keys.getOrInsertComputed(client, this.#open)));
   }
 }
 

@@ -37,13 +37,10 @@ const BATCH_HITS_MAX = 65_536;
 const TIMEOUTS: readonly HengeErrorCode[] = ['DEADLINE', 'UNREACHABLE', 'NOT_READY', 'NOT_ENOUGH_REPLICAS'];
 
 export class SharedWindows {
-  readonly #scope: Scope;
   /** For each key, its last batch. */
   readonly #last = new Map<string, Batch>();
 
-  constructor(scope: Scope) {
-    this.#scope = scope;
-  }
+  constructor(private readonly scope: Scope) {}
 
   async add(given: string, rule: Rule): Promise<ThrottlerRecord> {
     const key = keyOf(given);
@@ -61,9 +58,9 @@ export class SharedWindows {
       batch.isOpen = false;
       // These hits have waited with the batch before them, and must not wait for a second deadline.
       if (outcome instanceof HengeError && TIMEOUTS.includes(outcome.code)) throw outcome;
-      return this.#scope.protecting((protect, wasRefused) => this.#apply(keys, key, rules, protect, wasRefused));
+      return this.scope.protecting((protect, wasRefused) => this.#apply(keys, key, rules, protect, wasRefused));
     };
-    const records = this.#scope.runOn(key, change);
+    const records = this.scope.runOn(key, change);
     const forget = (outcome: unknown) => {
       if (this.#last.get(key) === batch) this.#last.delete(key);
       return outcome;

@@ -26,16 +26,13 @@ export interface Restored {
 }
 
 export class ExpressSessions {
-  readonly #generate: Generate;
   #prototypes: Prototypes | undefined;
 
-  constructor(generate: Generate) {
-    this.#generate = generate;
-  }
+  constructor(private readonly generateInExpress: Generate) {}
 
   /** Gives the request a new session. */
   readonly generate: Generate = (request) => {
-    this.#generate(request);
+    this.generateInExpress(request);
     const { session } = request as { session: SessionData };
     this.#prototypes ??= { session: Object.getPrototypeOf(session), cookie: Object.getPrototypeOf(session.cookie) };
   };

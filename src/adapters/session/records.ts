@@ -17,7 +17,7 @@
 
 import { LinkedMap } from '../../client/base/linked-map.js';
 import { KEEPS_OLD, MUST_LAST } from '../../client/base/write-marks.js';
-import { HengeError, type Keyspace, type Version } from '../../index.js';
+import { type Henge, HengeError, type Keyspace, type Version } from '../../index.js';
 import { failoverMsOf } from '../base/connection.js';
 import { LateWrites } from '../base/late-writes.js';
 import { finiteTtl } from '../base/settings.js';
@@ -119,9 +119,6 @@ const FOR_VISITOR = { read: 'primary' } as const;
 const BATCH_SIZE = 500;
 
 export class SessionRecords {
-  readonly #keys: Keyspace;
-  readonly #settings: RecordSettings;
-  readonly #warnings: Warnings;
   readonly #share: ProtectedShare;
   /** The last save or logout of each session that has one under way. They keep their order, although they repeat. */
   readonly #writes = new Map<string, Promise<unknown>>();
@@ -129,11 +126,12 @@ export class SessionRecords {
   readonly #exposed = new LinkedMap<string, number>();
   readonly #lateTombstones = new LateWrites();
 
-  constructor(keys: Keyspace, settings: RecordSettings, warnings: Warnings) {
-    this.#keys = keys;
-    this.#settings = settings;
-    this.#warnings = warnings;
-    this.#share = new ProtectedShare(keys);
+  constructor(
+    private readonly keys: Keyspace,
+    private readonly settings: RecordSettings,
+    private readonly warnings: Warnings,
+  ) {
+    this.#share = new ProtectedShare(keys.client as Henge);
   }
 
   /** Reads a session for a visitor who has come back. */
@@ -143,7 +141,7 @@ export class SessionRecords {
     const stored = await this.#read(id, FOR_VISITOR);
     const loaded = this.#sessionIn(stored);
     if (stored !== undefined && loaded === undefined) this.#reportMiss(id, stored);
-    if (loaded === undefined || !this.#settings.protect || isProtected(loaded.stored)) return loaded;
+    if (loaded === undefined || !this.settings.protect || isProtected(loaded.stored)) return loaded;
     return { ...loaded, stored: await this.#protect(id, loaded.stored, hasData(loaded.data)) };
   }
 
@@ -250,7 +248,7 @@ export class SessionRecords {
         (stored) => this.#wasInUse(stored),
         () => true,
       );
-    const protect = this.#settings.protect && (this.#canSpareTombstone(id) || (await wasInUse()));
+    const protect = this.settings.protect && (this.#canSpareTombstone(id) || (await wasInUse()));
     await this.#set(id, TOMBSTONE, '', {
       ...optionsOf(deadline.msLeft),
       ttl: TOMBSTONE_MS,
@@ -261,7 +259,7 @@ export class SessionRecords {
 
   /** It waits behind the late delete, and so replaces nothing that this has spared. */
   #markIfFree(id: string): Promise<unknown> {
-    const protect = this.#settings.protect && this.#canSpareTombstone(id);
+    const protect = this.settings.protect && this.#canSpareTombstone(id);
     const options = replacing(undefined, LATE_TOMBSTONE_DEADLINE_MS);
     return this.#set(id, TOMBSTONE, '', { ...options, ttl: TOMBSTONE_MS, protect });
   }
@@ -285,13 +283,13 @@ export class SessionRecords {
     for await (const ids of this.#batchesOfIds()) await Promise.all(ids.map((id) => this.destroy(id)));
   }
 
-  readonly #deadlineMs = (): number => this.#settings.deadlineMs ?? failoverMsOf(this.#keys) + DEADLINE_MARGIN_MS;
+  readonly #deadlineMs = (): number => this.settings.deadlineMs ?? failoverMsOf(this.keys) + DEADLINE_MARGIN_MS;
 
   async *#batchesOfIds(): AsyncGenerator<string[], void, undefined> {
     // A scan may repeat keys while nodes join or fail.
     const seen = new Set<string>();
     const batch: string[] = [];
-    for await (const key of this.#keys.scan({ deadlineMs: this.#deadlineMs() })) {
+    for await (const key of this.keys.scan({ deadlineMs: this.#deadlineMs() })) {
       if (typeof key !== 'string' || seen.has(key)) continue;
       seen.add(key);
       if (batch.push(key) === BATCH_SIZE) yield batch.splice(0);
@@ -311,11 +309,11 @@ export class SessionRecords {
 
   #read(id: string, options: Parameters<Keyspace['getEntry']>[1]): Promise<Stored | undefined> {
     const askedAt = Date.now();
-    return this.#keys.getEntry(id, options).then(
+    return this.keys.getEntry(id, options).then(
       (entry) => entry && new Stored(textOf(entry.value), entry.version, askedAt + entry.ttlMs),
       (error) => {
         if (!isForeign(error)) throw error;
-        this.#warnings.foreign();
+        this.warnings.foreign();
         // Its version is unknown, and no write is conditional on that of a tombstone.
         return { value: TOMBSTONE, version: UNKNOWN_VERSION, expiresAt: askedAt };
       },
@@ -325,7 +323,7 @@ export class SessionRecords {
   /** The node has counted a hit for an item that is no session. */
   #reportMiss(id: string, { value, version }: Stored): void {
     const isLogout = value === TOMBSTONE && version !== UNKNOWN_VERSION;
-    this.#keys.reportRead(id, isLogout ? 'deleted' : 'absent', FOR_VISITOR.read);
+    this.keys.reportRead(id, isLogout ? 'deleted' : 'absent', FOR_VISITOR.read);
   }
 
   /** A read of the store's own, which counts as neither hit nor miss. */
@@ -335,19 +333,19 @@ export class SessionRecords {
 
   #sessionIn(stored: Stored | undefined): Loaded | undefined {
     const loaded = loadedOf(stored);
-    if (loaded === undefined && isSession(stored)) this.#warnings.foreign();
+    if (loaded === undefined && isSession(stored)) this.warnings.foreign();
     return loaded;
   }
 
   #mayTouch({ stored, cookie, cookieExpiry }: Loaded, renewal: Renewal): boolean {
-    return (!this.#settings.protect || isProtected(stored)) && canStandFor(cookie, cookieExpiry, renewal.cookie);
+    return (!this.settings.protect || isProtected(stored)) && canStandFor(cookie, cookieExpiry, renewal.cookie);
   }
 
   /** An imported session looks protected and is not, so the node checks that too. */
   #touch(id: string, stored: Stored, renewal: Renewal, deadline: WriteDeadline): Promise<unknown> {
-    const condition = { version: stored.version, mustBeProtected: this.#settings.protect };
+    const condition = { version: stored.version, mustBeProtected: this.settings.protect };
     const ttl = finiteTtl(renewal.expiresAt - Date.now());
-    return this.#keys.touchIf(id, ttl, condition, { ack: 'one', deadlineMs: deadline.msLeft });
+    return this.keys.touchIf(id, ttl, condition, { ack: 'one', deadlineMs: deadline.msLeft });
   }
 
   #rewrite(id: string, stored: Stored, { cookie, expiresAt }: Renewal, deadline: WriteDeadline): Promise<unknown> {
@@ -396,7 +394,7 @@ export class SessionRecords {
 
   /** Completes the options. */
   #put(id: string, draft: Draft, options: WriteOptions, stored?: Stored): Promise<Written | undefined> {
-    const { protect: mayProtect } = this.#settings;
+    const { protect: mayProtect } = this.settings;
     options.ttl = finiteTtl(draft.expiresAt - Date.now());
     options.keepTtl = draft.keepsExpiry === true;
     options.protect = mayProtect && this.#deservesProtection(draft, stored);
@@ -408,7 +406,7 @@ export class SessionRecords {
     const isNew = standing === undefined ? stored === undefined : standing === 'new';
     if (isNew || !hasData) return (hasData || !isNew) && this.#share.canSpare(json.length);
     if (this.#share.hasRoom(json.length) || standing === 'regenerated') return true;
-    this.#warnings.once('HENGE_SESSION_PROTECTED_FULL', FULL);
+    this.warnings.once('HENGE_SESSION_PROTECTED_FULL', FULL);
     return false;
   }
 
@@ -418,12 +416,12 @@ export class SessionRecords {
    */
   #set(id: string, text: string, mark: string, options: WriteOptions): Promise<Written | undefined> {
     const value = options.protect ? text : text + mark;
-    return (this.#keys.set(id, value, options) as Promise<Version | undefined>).then(
+    return (this.keys.set(id, value, options) as Promise<Version | undefined>).then(
       (version) => (version === undefined ? undefined : { value, version }),
       (error) => {
         if (!options.protect || !hasCode(error, 'PROTECTED_FULL')) throw error;
         this.#share.noteFull();
-        this.#warnings.once('HENGE_SESSION_PROTECTED_FULL', FULL);
+        this.warnings.once('HENGE_SESSION_PROTECTED_FULL', FULL);
         return this.#set(id, text, mark, { ...options, protect: false });
       },
     );

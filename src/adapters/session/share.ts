@@ -7,7 +7,7 @@
  *
  * The nodes' statistics say how full the share is. They are fetched in the background, and no write waits for them.
  */
-import type { Henge, Keyspace } from '../../index.js';
+import type { Henge } from '../../index.js';
 
 const SPARE_PART = 1 / 2;
 const ORDINARY_PART = 7 / 8;
@@ -16,7 +16,6 @@ const MEASURE_MS_MAX = 5_000;
 const MEASURE_BYTES_MAX = 128 * 1_024;
 
 export class ProtectedShare {
-  readonly #client: Henge;
   /** For each node, the part of its share that is taken. */
   readonly #parts = new Map<string, number>();
   #emptiest = 0;
@@ -24,9 +23,7 @@ export class ProtectedShare {
   #measuredAt = Number.NEGATIVE_INFINITY;
   #bytesSince = 0;
 
-  constructor(keys: Keyspace) {
-    this.#client = keys.client as Henge;
-  }
+  constructor(private readonly client: Henge) {}
 
   /** Whether to protect so many bytes that may never be read. */
   canSpare(bytes: number): boolean {
@@ -55,7 +52,7 @@ export class ProtectedShare {
   }
 
   async #measure(): Promise<void> {
-    const { members } = await this.#client.topology();
+    const { members } = await this.client.topology();
     const names = members.filter(({ state }) => state !== 'away').map(({ name }) => name);
     for (const name of this.#parts.keys()) if (!names.includes(name)) this.#parts.delete(name);
     await Promise.all(names.map((name) => this.#measureNode(name)));
@@ -63,7 +60,7 @@ export class ProtectedShare {
 
   /** Each response counts at once, because another node may be slow. */
   async #measureNode(name: string): Promise<void> {
-    const { protectedBytes, protectedBytesMax, protectedReserveBytes = 0 } = await this.#client.stats(name);
+    const { protectedBytes, protectedBytesMax, protectedReserveBytes = 0 } = await this.client.stats(name);
     // A node that cannot protect has none of these figures.
     this.#parts.set(name, (Number(protectedBytes) - Number(protectedReserveBytes)) / Number(protectedBytesMax) || 0);
     this.#emptiest = Math.min(...this.#parts.values());
