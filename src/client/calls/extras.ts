@@ -34,8 +34,8 @@ function putSafeInteger({ extrasView }: Draft, at: number, value: number): void 
 
 const isSafeInteger = Number.isSafeInteger as (value: unknown) => value is number;
 
-export function putVersion(draft: Draft, version: Version | undefined): void {
-  writeVersion(draft.extras, draft.extrasBytes, parseVersion(version));
+export function putVersion(draft: Draft, version: Version): void {
+  writeVersion(draft.extras, draft.extrasBytes, version);
   draft.extrasBytes += 16;
   draft.flags |= RequestFlag.IF_VERSION;
 }
@@ -109,7 +109,7 @@ export function putSetOptions(draft: Draft, options: StoreOptions, ttlMsDefault:
   if (keepTtl) draft.flags |= RequestFlag.KEEP_TTL;
   if (ifAbsent && isCompared) throw wrongArgument('ifAbsent and ifVersion exclude each other');
   if (ifAbsent) draft.flags |= RequestFlag.IF_ABSENT;
-  if (isCompared) putVersion(draft, options.ifVersion);
+  if (isCompared) putVersion(draft, parseVersion(options.ifVersion));
   if (ifAbsent || isCompared) {
     draft.flags |= RequestFlag.WANT_META;
     draft.resultKind = ResultKind.STORED;

@@ -22,6 +22,7 @@ import {
   INCREMENT_OPTIONS,
   type IncrementOptions,
   localFlag,
+  parseVersion,
   type TouchCondition,
   type WriteOptions,
 } from '../base/call-options.js';
@@ -349,7 +350,7 @@ export class Operations {
       const draft = this.#requests.write(Opcode.DELETE, key, options, DELETE_OPTIONS);
       draft.resultKind = ResultKind.FOUND;
       if (options !== undefined && hasVersion(options)) {
-        putVersion(draft, options.ifVersion);
+        putVersion(draft, parseVersion(options.ifVersion));
         return this.#requests.send(draft, options);
       }
       if (!this.#settings.lateDeletes) return this.#requests.send(draft, options);
@@ -376,7 +377,7 @@ export class Operations {
       draft.resultKind = ResultKind.FOUND;
       draft.extrasBytes = 8;
       putTtl(draft, TTL_AT, ttlMs);
-      if (condition !== undefined) putVersion(draft, condition.version);
+      if (condition !== undefined) putVersion(draft, parseVersion(condition.version));
       // A session's renewal that waits for a failover must hold up no read.
       draft.isUnordered ||= condition !== undefined;
       if (condition?.mustBeProtected) draft.flags |= RequestFlag.IF_PROTECTED;

@@ -13,6 +13,7 @@ import {
   type Bulk,
   type Lease,
   Level,
+  type LoadRead,
   purposeOf,
   type Read,
   ResultKind,
@@ -53,7 +54,7 @@ export const NO_LEASE: Lease = { isTaken: false, condition: undefined };
 export class FlightCache {
   readonly #reads: Reads;
   /** The first read of most calls, so that a hit need not allocate it. */
-  readonly #usual: Read<typeof ResultKind.FRESHNESS>;
+  readonly #usual: LoadRead;
 
   constructor(private readonly parts: LoadParts) {
     this.#reads = new Reads(parts, '');
@@ -88,7 +89,7 @@ export class FlightCache {
     }
     if (options.refresh) return this.again(task, markers);
     const { read, deadlineMs } = options;
-    const own = (read ?? deadlineMs ?? tags) === undefined ? undefined : { read, deadlineMs, tags };
+    const own = (read ?? deadlineMs ?? tags) === undefined ? undefined : { read, deadlineMs: ms, tags };
     const isShared = options.onCacheError === 'stale';
     return this.validated(task, this.#read(task, own, isShared, markers, task.bulks?.next('read')));
   }
@@ -127,10 +128,8 @@ export class FlightCache {
     }
   }
 
-  #plainRead(deadlineMs: number, level: number, options?: GetOptions, bulk?: Bulk): Read<typeof ResultKind.FRESHNESS> {
-    const as = ResultKind.FRESHNESS;
-    const purpose = purposeOf(as, options);
-    return { as, deadlineMs, level, lease: 'take', wantsMoment: true, purpose, bulk, isOrdered: true };
+  #plainRead(deadlineMs: number, level: number, options?: GetOptions, bulk?: Bulk): LoadRead {
+    return { as: ResultKind.FRESHNESS, deadlineMs, level, purpose: purposeOf(ResultKind.FRESHNESS, options), bulk };
   }
 
   /** Only the leader gives leases. */

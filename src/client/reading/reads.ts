@@ -44,7 +44,7 @@ export class Reads {
 
   /**
    * Reads the stored bytes together with the markers of the caller's tags, which belong to `scope`, and opens them.
-   * The reads of those markers are added to `markers`.
+   * The reads of those markers are added to `markers`. getOrSet has checked its options already.
    */
   open<T>(
     key: Key,
@@ -66,7 +66,7 @@ export class Reads {
     read.bulk = bulk;
     if (near !== undefined) read.useNear(signal);
     if (options?.tags !== undefined) {
-      const given = parseTags(options.tags);
+      const given = resultKind === ResultKind.FRESHNESS ? options.tags : parseTags(options.tags);
       read.given = new GivenTags(scope, given, tags.ask(scope, given, read, markers));
     }
     const known = knownOf(resultKind, options);
@@ -157,11 +157,14 @@ class OpenRead implements Opening {
   /** @throws HengeError INVALID_ARGUMENT */
   constructor({ settings, cluster }: ReadParts, key: Key, resultKind: ResultKind, options: EntryOptions | undefined) {
     const isEntry = resultKind === ResultKind.ENTRY;
+    const isLoad = resultKind === ResultKind.FRESHNESS;
     const known = knownOf(resultKind, options);
     const hasValue = known?.version !== undefined && known.value !== undefined;
     this.key = key;
     this.resultKind = resultKind;
-    this.deadlineMs = deadlineOf(options, settings.deadlineMs, isEntry ? ENTRY_OPTIONS : GET_OPTIONS);
+    this.deadlineMs = isLoad
+      ? (options?.deadlineMs ?? settings.deadlineMs)
+      : deadlineOf(options, settings.deadlineMs, isEntry ? ENTRY_OPTIONS : GET_OPTIONS);
     this.deadlineAt = cluster.clock.now + this.deadlineMs;
     this.level = readFlags(options?.read, settings.readFlags);
     this.want = hasValue || isValueless(resultKind) ? 'wrapper' : 'value';
@@ -169,8 +172,8 @@ class OpenRead implements Opening {
     this.mayBeStale = isEntry && options?.stale === true;
     this.onUnusable = onUnusableOf(options);
     this.isVersioned = isEntry || resultKind === ResultKind.TTL;
-    this.wantsMoment = resultKind === ResultKind.FRESHNESS;
-    this.lease = this.wantsMoment ? 'take' : undefined;
+    this.wantsMoment = isLoad;
+    this.lease = isLoad ? 'take' : undefined;
   }
 
   /** The near cache may serve the read and its markers, and keep their responses. */

@@ -24,6 +24,7 @@ export type { Entry, Found, Kept, Lease, Sharing, Topology, Watcher };
 
 /** A method that returns a promise rejects instead of throwing. A client that is being closed still serves them. */
 export interface Cluster {
+  read(key: Key, how: LoadRead): Promise<Freshness | Lease>;
   read<K extends keyof Results>(key: Key, how: Read<K>): Promise<Results[K]>;
   write<C extends Change>(key: Key, change: C, how: Write): Promise<Outcomes[C['kind']]>;
   /** Sends a request without a key to one member. */
@@ -78,7 +79,10 @@ export const Level = {
 } as const;
 
 /** A request has a deadline of its own, or the rest of its call's. */
-export type Sending = ({ readonly deadlineMs: number } | { readonly deadlineAt: number }) & {
+export type Sending = (
+  | { readonly deadlineMs: number }
+  | { readonly deadlineMs?: never; readonly deadlineAt: number }
+) & {
   /** Default: LEADER. */
   readonly level?: number | undefined;
   /** Beside nodes of 0.7.0 it gets the level that outlasts a failover there (routing/old-nodes.ts). */
@@ -107,10 +111,18 @@ export type Read<K> = Sending & {
   readonly sharing?: Sharing | undefined;
 };
 
+/** The ordered read of getOrSet, which takes the fill lease with its moment. One shape keeps this hot path fast. */
+export interface LoadRead {
+  readonly as: typeof ResultKind.FRESHNESS;
+  readonly deadlineMs: number;
+  readonly level: number;
+  readonly purpose: number;
+  readonly bulk: Bulk | undefined;
+}
+
 export interface Results {
   [ResultKind.VALUE]: unknown;
   [ResultKind.ENTRY]: Entry<unknown> | undefined;
-  [ResultKind.FRESHNESS]: Freshness | Lease;
   [ResultKind.LEASE]: Lease;
   [ResultKind.KEPT]: Kept | Lease;
   [ResultKind.FOUND_BYTES]: Found | Lease;

@@ -91,7 +91,7 @@ export class Requests {
   }
 
   /** Sends a feature's request as a call of the app. Its key is whole. */
-  sendDrafted(draft: Draft, options: CallOptions): Promise<unknown> {
+  sendDrafted(draft: Draft, options: CallOptions | undefined): Promise<unknown> {
     draft.bulk = this.#queues.bulk ?? draft.bulk;
     draft.mayHedge = draft.opcode === Opcode.GET;
     if (draft.mayHedge) draft.decoder = this.#resolver.forCall();

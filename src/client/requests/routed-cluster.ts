@@ -24,6 +24,7 @@ import {
   type Clock,
   type Cluster,
   Level,
+  type LoadRead,
   type Outcomes,
   type Query,
   type Read,
@@ -38,12 +39,8 @@ import { ask } from './queries.js';
 import type { Requests } from './requests.js';
 
 const NEAR_ROUND_TRIP_MS_MAX = 5;
-const WANTS = { value: 0, wrapper: RequestFlag.NO_VALUE | RequestFlag.WANT_WRAPPER, nothing: RequestFlag.NO_VALUE };
-const LEASES = {
-  take: RequestFlag.LEASE,
-  renew: RequestFlag.LEASE | RequestFlag.RENEW,
-  giveBack: RequestFlag.LEASE | RequestFlag.GIVE_BACK,
-};
+const WANTS = { wrapper: RequestFlag.NO_VALUE | RequestFlag.WANT_WRAPPER, nothing: RequestFlag.NO_VALUE };
+const LEASES = { renew: RequestFlag.RENEW, giveBack: RequestFlag.GIVE_BACK };
 const CHANGES = {
   set: { opcode: Opcode.SET, resultKind: ResultKind.STORED },
   append: { opcode: Opcode.APPEND, resultKind: ResultKind.OUTCOME },
@@ -69,16 +66,18 @@ export class RoutedCluster implements Cluster, View {
     this.clock = this.#router = router;
   }
 
-  read<K extends keyof Results>(key: Key, how: Read<K>): Promise<Results[K]> {
+  /** Hot path. `how` has many shapes, which makes each look at a field slow. */
+  read<K extends keyof Results>(key: Key, how: Read<K> | LoadRead): Promise<Results[K]> {
     try {
-      const draft = this.#begin(Opcode.GET, key, how.as, how);
-      if (how.isVersioned || how.as === ResultKind.ENTRY || how.as === ResultKind.KEPT || how.as === ResultKind.LEASE)
+      if (isLoadRead(how)) return this.#readForLoad(key, how) as Promise<Results[K]>;
+      const { as, want, lease, purpose, sharing } = how;
+      const draft = this.#begin(Opcode.GET, key, as, how);
+      if (as === ResultKind.ENTRY || as === ResultKind.KEPT || as === ResultKind.LEASE || how.isVersioned)
         draft.flags |= RequestFlag.WANT_META;
-      if (how.want !== undefined) draft.flags |= WANTS[how.want];
-      if (how.lease !== undefined) draft.flags |= LEASES[how.lease];
-      if (how.wantsMoment) draft.flags |= RequestFlag.WANT_MOMENT;
-      if (how.purpose !== undefined) draft.encoding = how.purpose;
-      const { sharing } = how;
+      if (want !== undefined && want !== 'value') draft.flags |= WANTS[want];
+      if (lease !== undefined) draft.flags |= RequestFlag.LEASE | (lease === 'take' ? 0 : LEASES[lease]);
+      if (lease !== undefined && how.wantsMoment) draft.flags |= RequestFlag.WANT_MOMENT;
+      if (purpose !== undefined) draft.encoding = purpose;
       if (sharing !== undefined) this.#router.sharedReads.sharings.add(sharing);
       return this.#send(draft, how, sharing?.begun) as Promise<Results[K]>;
     } catch (error) {
@@ -86,16 +85,25 @@ export class RoutedCluster implements Cluster, View {
     }
   }
 
+  #readForLoad(key: Key, { as, deadlineMs, level, purpose, bulk }: LoadRead): Promise<unknown> {
+    const draft = this.#builder.begin(Opcode.GET, key, as, deadlineMs);
+    draft.flags = level | RequestFlag.LEASE | RequestFlag.WANT_MOMENT;
+    draft.encoding = purpose;
+    draft.bulk = bulk;
+    return this.ordered().sendDrafted(draft, undefined);
+  }
+
   write<C extends Change>(key: Key, change: C, how: Write): Promise<Outcomes[C['kind']]> {
     try {
       const { opcode, resultKind } = CHANGES[change.kind];
       const draft = this.#begin(opcode, key, resultKind, how);
       putChange(draft, change);
-      if (typeof how.if === 'object') {
+      const condition = how.if;
+      if (typeof condition === 'object') {
         const useAt = draft.extrasBytes + VERSION_USE_AT;
-        putVersion(draft, how.if.version);
-        if (how.if.isMoment) draft.extras[useAt] = VERSION_IS_MOMENT;
-      } else if (how.if) draft.flags |= how.if === 'absent' ? RequestFlag.IF_ABSENT : RequestFlag.NO_CREATE;
+        putVersion(draft, condition.version);
+        if (condition.isMoment) draft.extras[useAt] = VERSION_IS_MOMENT;
+      } else if (condition) draft.flags |= condition === 'absent' ? RequestFlag.IF_ABSENT : RequestFlag.NO_CREATE;
       if (how.supersedes) draft.marks |= Mark.SUPERSEDES;
       if (how.isLocal) draft.flags |= localFlagOf(opcode);
       const result = this.#send(draft, how);
@@ -155,7 +163,7 @@ export class RoutedCluster implements Cluster, View {
 
   /** @throws HengeError DEADLINE, NOT_ENOUGH_REPLICAS */
   #begin(opcode: number, key: Key, resultKind: ResultKind, how: Sending): Draft {
-    const deadlineMs = 'deadlineMs' in how ? how.deadlineMs : msLeft(this.#router, how.deadlineAt);
+    const deadlineMs = how.deadlineMs ?? msLeft(this.#router, how.deadlineAt);
     const draft = this.#builder.begin(opcode, key, resultKind, deadlineMs);
     const { level = Level.LEADER } = how;
     const copies = level < 0 ? copiesOf(this.topology) : undefined;
@@ -178,6 +186,8 @@ export class RoutedCluster implements Cluster, View {
     return result;
   }
 }
+
+const isLoadRead = (how: { readonly as: ResultKind }): how is LoadRead => how.as === ResultKind.FRESHNESS;
 
 function putChange(draft: Draft, change: Change): void {
   if (!('ttlMs' in change)) return;

@@ -13,6 +13,7 @@
  */
 
 import { Encoding, IF_UNWRAPPED_AT, Opcode, RequestFlag, readVersion } from '../../protocol/index.js';
+import { parseVersion } from '../base/call-options.js';
 import { msLeft } from '../base/deadlines.js';
 import { HengeError, reported } from '../base/errors.js';
 import type { Key } from '../base/key.js';
@@ -135,7 +136,7 @@ export class FollowUps {
     const job = jobOf(write.call);
     const draft = new Draft().begin(Opcode.DELETE, write.key, ResultKind.FOUND, 0);
     draft.flags = job.level | RequestFlag.LOCAL;
-    putVersion(draft, item.version);
+    putVersion(draft, parseVersion(item.version));
     const isRemoved = await this.#send(draft, write).catch((error) => Promise.reject(reported(error, false)));
     if (isRemoved) void this.parts.large.during(this.#deleteChunks(job, item));
   }
