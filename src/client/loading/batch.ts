@@ -5,8 +5,7 @@ import { shown } from '../base/arguments.js';
 import { wrongArgument } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { idOf } from './ids.js';
-import type { BatchLoader } from './loader.js';
-import { LoaderContext } from './loader-context.js';
+import { type BatchLoader, LoaderContext } from './loader.js';
 import { type LoaderRun, type Runner, runLoader } from './loader-run.js';
 import type { Load } from './nesting.js';
 

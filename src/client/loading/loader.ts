@@ -1,6 +1,7 @@
 /** The functions that apps give to getOrSet and getOrSetMany. */
 
 import type { Key } from '../base/key.js';
+import { LazySignal } from '../base/lazy-signal.js';
 
 /**
  * Loads a value from its origin. `signal` fires when no caller is waiting any more, or when the loader takes too long.
@@ -19,3 +20,12 @@ export type BatchLoader<K extends Key, T> = (
   missing: K[],
   context: Parameters<Loader<T>>[0],
 ) => ReadonlyMap<Key, T | undefined> | PromiseLike<ReadonlyMap<Key, T | undefined>>;
+
+export class LoaderContext extends LazySignal {
+  constructor(
+    source: { readonly signal: AbortSignal },
+    readonly addTags: Parameters<Loader<unknown>>[0]['addTags'],
+  ) {
+    super(source);
+  }
+}

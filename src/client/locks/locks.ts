@@ -12,6 +12,7 @@ import { shown } from '../base/arguments.js';
 import { backgroundOf } from '../base/background.js';
 import type { CallDefaults } from '../base/call-options.js';
 import { closedError, HengeError, wrongArgument } from '../base/errors.js';
+import { LazySignal } from '../base/lazy-signal.js';
 import { type Cluster, Level } from '../requests/cluster.js';
 import { Acquisition, type Attempt, type Grant, recordOf } from './acquisition.js';
 import { LockEntries, type LockEntry } from './entries.js';
@@ -280,13 +281,7 @@ export class Locks {
   }
 }
 
-/** The getter is the object's own, so that a spread copies the signal. */
-const contextOf = (lease: LockLease): HeldLock => ({
-  token: lease.token,
-  get signal() {
-    return lease.signal;
-  },
-});
+const contextOf = (lease: LockLease): HeldLock => Object.assign(new LazySignal(lease), { token: lease.token });
 
 /** Returns a function that removes the listener. */
 function interruptOnAbort(lease: LockLease, signal: AbortSignal): () => void {

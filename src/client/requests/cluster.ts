@@ -139,7 +139,8 @@ export type Change =
       readonly isProtected?: boolean | undefined;
     }
   | { readonly kind: 'touch'; readonly ttlMs: number }
-  | { readonly kind: 'delete' | 'unlock' };
+  | { readonly kind: 'delete' }
+  | { readonly kind: 'unlock' };
 
 export type Write = Sending & {
   /** `present` is for an append. `isMoment`: any older version will do. Default: the write has no condition. */

@@ -190,7 +190,7 @@ export class RoutedCluster implements Cluster, View {
 const isLoadRead = (how: { readonly as: ResultKind }): how is LoadRead => how.as === ResultKind.FRESHNESS;
 
 function putChange(draft: Draft, change: Change): void {
-  if (!('ttlMs' in change)) return;
+  if (change.kind === 'delete' || change.kind === 'unlock') return;
   draft.extrasBytes = 8;
   putTtl(draft, TTL_AT, change.ttlMs);
   if (change.kind === 'touch') return;
