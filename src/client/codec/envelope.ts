@@ -71,15 +71,25 @@ export function envelopeBytesOf(bytes: Buffer): number {
 export function readEnvelope(bytes: Buffer, likely?: readonly string[]): Envelope {
   const end = envelopeBytesOf(bytes) - 1;
   const encoding = bytes[end] as number;
-  if (endOfHex(bytes, MOMENT_AT, TAGS_AT) < TAGS_AT || (encoding & Encoding.KIND_MASK) === Encoding.TAGGED)
-    throw corrupt();
+  if ((encoding & Encoding.KIND_MASK) === Encoding.TAGGED) throw corrupt();
   const hasOuter = end >= OUTER_AT && bytes[TAGS_AT] === 0 && bytes[TAGS_AT + 1] === OUTER_MARK;
   const from = hasOuter ? endOfHex(bytes, OUTER_AT, end) : TAGS_AT;
-  const own = bytes.toString('latin1', MOMENT_AT, TAGS_AT);
+  const own = stampOf(bytes);
   const moments = hasOuter ? own + bytes.toString('latin1', OUTER_AT, from) : own;
   if (moments.length % MOMENT_LENGTH !== 0) throw corrupt();
   const tags = likely !== undefined && hasAsciiTags(bytes, from, end, likely) ? likely : tagsOf(bytes, from, end);
   return { scopeBytes: bytes.readUInt16LE(SCOPE_AT), moments, tags, encoding };
+}
+
+/** Values that were loaded between the same two invalidations have the same stamp. */
+let lastStamp = '0'.repeat(MOMENT_LENGTH);
+
+function stampOf(bytes: Buffer): string {
+  let at = MOMENT_AT;
+  while (at < TAGS_AT && bytes[at] === lastStamp.charCodeAt(at - MOMENT_AT)) at++;
+  if (endOfHex(bytes, at, TAGS_AT) < TAGS_AT) throw corrupt();
+  if (at < TAGS_AT) lastStamp = bytes.toString('latin1', MOMENT_AT, TAGS_AT);
+  return lastStamp;
 }
 
 function endOfHex(bytes: Buffer, from: number, end: number): number {
