@@ -162,6 +162,21 @@ describe('a tagged miss', () => {
     expect([trips, requests.length]).toEqual([expected, 2 + 2 * 3]);
   });
 
+  it.each([0, 5])('takes two with a tag that nobody has used, after %i invalidations of others', async (count) => {
+    for (let at = 0; at < count; at++) await cache.invalidateTags(`other${at}`);
+    await cache.getOrSet('first', () => 1, { tags });
+    for (let row = 0; row < 5; row++) {
+      const options = { tags: [...tags, `row:${count}:${row}`] };
+      await counter.count(() => Promise.resolve());
+      expect(await counter.count(() => cache.getOrSet(`key${row}`, () => row, options))).toMatchObject({ trips: 2 });
+      await counter.count(() => Promise.resolve());
+      expect(await counter.count(() => cache.get(`key${row}`, options))).toMatchObject({ result: row, trips: 1 });
+      await cache.invalidateTags(`row:${count}:${row}`);
+      expect(await cache.get(`key${row}`)).toBeUndefined();
+      await cache.getOrSet(`again${row}`, () => 1, { tags });
+    }
+  });
+
   const INVALIDATED = CASES.filter(({ history }) => history === 'an invalidated value');
 
   it.each(INVALIDATED)('takes one more to learn the tags of $history, without $lost', async ({ history, lost }) => {

@@ -26,6 +26,7 @@ import type { ValueSizes } from './value-sizes.js';
 
 /** The result that the caller gets from a response (response.ts). */
 export const ResultKind = {
+  /** The value. A missing key gives undefined, or a Lease if the read asked for one. */
   VALUE: 0,
   ENTRY: 1,
   /** A value with the time until which it is fresh; a Lease if the key is missing. */

@@ -149,7 +149,8 @@ function readResult(call: Call, bytes: Buffer, at: number, end: number, deadline
         return countOf(decodeBigint(bytes, valueAt, end), bytes, metaAt(bytes, at));
     }
   }
-  if (bytes[at + 4] === Status.NOT_FOUND && call.resultKind === ResultKind.VALUE) return undefined;
+  if (bytes[at + 4] === Status.NOT_FOUND && call.resultKind === ResultKind.VALUE)
+    return call.opcode === Opcode.GET && (call.flags & RequestFlag.LEASE) !== 0 ? leaseOf(bytes, at) : undefined;
   if (bytes[at + 4] === Status.NOT_FOUND && LEASED.has(call.resultKind)) return leaseOf(bytes, at);
   return readOther(call, readResponse(bytes, at));
 }

@@ -13,7 +13,16 @@
 
 import { isWrite, Opcode, Purpose, REQUEST_HEADER_BYTES, RequestFlag } from '../../protocol/index.js';
 import type { Deadlines } from '../base/deadlines.js';
-import type { Begun, Call, FrameBuffer, Pacing, Reject, Resolve, Sharer } from './call.js';
+import {
+  type Begun,
+  type Call,
+  type FrameBuffer,
+  type Pacing,
+  type Reject,
+  type Resolve,
+  ResultKind,
+  type Sharer,
+} from './call.js';
 import type { Draft } from './request.js';
 
 /** As many reads as getMany has in flight. After so many distinct ones the table begins anew. */
@@ -57,13 +66,14 @@ export class SharedReads {
   /**
    * Adds the caller to an unsent request that equals the draft, whose frame begins at `start`.
    * Undefined if there is none. Must see every request of a key, since writes end the sharing. Callers that share a
-   * fill lease get the same token, and so share their load too. The client's own leases are not shared.
+   * fill lease get the same token, and so share their load too. Of the client's own leases only a marker's is
+   * shared, since its token is all that counts.
    *
    * Hot path: the key's hash and a look at its bucket, without allocation.
    */
   join(draft: Joining, buffer: FrameBuffer, start: number, begun?: Begun): Promise<unknown> | undefined {
-    this.#isShareable =
-      draft.opcode === Opcode.GET && ((draft.flags & RequestFlag.LEASE) === 0 || draft.encoding !== Purpose.OWN);
+    const isOwnLease = (draft.flags & RequestFlag.LEASE) !== 0 && draft.encoding === Purpose.OWN;
+    this.#isShareable = draft.opcode === Opcode.GET && (!isOwnLease || draft.resultKind === ResultKind.VALUE);
     this.#dropSent();
     if (!this.#isShareable) {
       if (this.#count > 0 && isWrite(draft.opcode)) this.#heads[bucketOf(keyHashAt(buffer.view, start))] = 0;

@@ -179,12 +179,12 @@ export class Near implements Watcher {
     return decodeValueSoon(encoding, bytes, 0, bytes.length, this.classes);
   }
 
-  /** The text of a tag's marker, which counts as neither hit nor miss. The key must be watched: none is kept as hot. */
+  /** A marker's text or lease, which counts as neither hit nor miss. The key must be watched: none is kept as hot. */
   async marker(key: string, ask: () => Promise<Kept | Lease>): Promise<unknown> {
     const item = this.#find(key);
     if (item !== undefined) return item.value;
     const response = await this.read(key, ask);
-    return 'bytes' in response ? response.bytes.toString() : undefined;
+    return 'bytes' in response ? response.bytes.toString() : response;
   }
 
   /** A kept value that must be opened at each hit, because its tags may have been invalidated. */

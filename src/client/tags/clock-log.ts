@@ -28,11 +28,13 @@ export const entryOf = (group: number): string =>
 export const baseOf = (value: unknown): string | undefined =>
   typeof value === 'string' ? BASE.exec(value)?.[0] : undefined;
 
+/** Whether the group may have been invalidated since the base. */
+export const isLogged = (value: unknown, group: number): boolean =>
+  baseOf(value) === undefined || (value as string).includes(entryOf(group));
+
 /** A moment that is no older than the group's last invalidation. */
-export function boundOf({ version, value }: ClockEntry, group: number): string {
-  const base = baseOf(value);
-  return base === undefined || (value as string).includes(entryOf(group)) ? version : base;
-}
+export const boundOf = ({ version, value }: ClockEntry, group: number): string =>
+  isLogged(value, group) ? version : (baseOf(value) as string);
 
 /** Whether a value of this length has a base, and room for more groups. */
 export const isOpenLog = (length: number): boolean =>

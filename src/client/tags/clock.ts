@@ -76,9 +76,13 @@ export class Clock {
     return Promise.all([own, outer]).then((moments) => moments.join(''));
   }
 
-  /** A moment that is no older than any invalidation of the group that has ended; ALWAYS if this user cannot tell. */
-  async sure(scope: string, group: number, deadlineAt: number): Promise<string> {
-    const entry = await this.#sureEntry(scope, deadlineAt);
+  /**
+   * A moment that is no older than any invalidation of the group that has ended; ALWAYS if this user cannot tell.
+   * `started`: the caller is creating the clock if it is missing, and has sent that write when this resolves.
+   */
+  async sure(scope: string, group: number, deadlineAt: number, started?: Promise<unknown>): Promise<string> {
+    const first = started && ((await this.#entry(scope, Level.BEST, deadlineAt)) ?? void (await started));
+    const entry = first ?? (await this.#sureEntry(scope, deadlineAt));
     return entry === undefined ? ALWAYS : boundOf(entry, group);
   }
 

@@ -135,7 +135,7 @@ export class Invalidations {
       const isStale = staleMs > 0 && (await this.#makeStale(key, moment, staleMs, isLocal, soon()));
       if (!isStale) return remove(key);
       // The marker is refilled when it expires. By then the clock may be past the values that were loaded meanwhile.
-      return refillGroup({ cluster, clock, scope, tag, deadlineAt: soon() }).catch(() => undefined);
+      return refillGroup({ cluster, clock, scope, tag, deadlineAt: soon() });
     };
     await Promise.all(tags.map(end));
   }

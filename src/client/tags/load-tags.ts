@@ -62,10 +62,12 @@ export class LoadTags {
     const moments = stamp.readings.every(hasMoment)
       ? stamp.readings.map(({ moment }) => moment)
       : await Promise.all(scopes.map((scope, at) => clock.now(scope, this.#deadlineAt, stamp.readings[at])));
-    // A refill that has read the clock later would end the value at once.
+    // A refill that takes a later version of the clock would end the value at once. Others run beside the loader.
     for (const read of this.#reads) {
-      if (read.marker === undefined) await read.ended();
-      const [at, refilled = NEVER] = [scopes.indexOf(read.scope), read.refill?.clockMoment];
+      const at = scopes.indexOf(read.scope);
+      if (read.marker === undefined) await read.responded;
+      if (read.marker === undefined && read.refill?.followsClock(stamp.readings[at])) await read.ended();
+      const refilled = read.refill?.clockMoment ?? NEVER;
       if (refilled > (moments[at] as string)) moments[at] = refilled;
     }
     this.#stamp = { readings: moments.map((moment) => ({ moment, log: '' })) };

@@ -1,6 +1,8 @@
 /** The read of a tag's marker, which refills it if it is missing, and the verdict of such reads on a value. */
 
+import type { Version } from '../../protocol/index.js';
 import type { Tagging } from '../codec/envelope.js';
+import { type Lease, tokenOf } from '../requests/cluster.js';
 import { type Marker, markerOf } from './markers.js';
 import { isRefusal, momentIn, type RefusedScopes } from './nesting.js';
 import { NEVER } from './options.js';
@@ -19,10 +21,11 @@ export class MarkerRead {
   readonly responded: Promise<void>;
   #refilled: Promise<void> | undefined;
 
+  /** `text` resolves to the fill lease of a missing marker, if the read could ask for one. */
   constructor(
     readonly scope: string,
     text: Promise<unknown>,
-    beginRefill: () => Refill,
+    beginRefill: (token: Version | undefined) => Refill,
     refused: RefusedScopes,
   ) {
     const fail = (error: unknown): void => {
@@ -33,7 +36,7 @@ export class MarkerRead {
     this.responded = text.then((found) => {
       this.marker = markerOf(found);
       if (this.marker !== undefined) return;
-      this.refill = beginRefill();
+      this.refill = beginRefill(isLease(found) ? tokenOf(found) : undefined);
       this.#refilled = this.refill.marker.then((marker) => {
         this.marker = marker;
       }, fail);
@@ -45,6 +48,8 @@ export class MarkerRead {
     return this.responded.then(() => this.#refilled);
   }
 }
+
+const isLease = (found: unknown): found is Lease => typeof found === 'object' && found !== null && 'isTaken' in found;
 
 export type TagRead = Pick<MarkerRead, keyof MarkerRead>;
 
@@ -97,7 +102,7 @@ function verdictSoFar(value: Stamped, reads: readonly TagRead[]): Verdict | unde
 /** The round trips of a read. After any of them a value may be known to be dead. */
 const STEPS: readonly ((read: TagRead) => Promise<unknown> | undefined)[] = [
   (read) => read.responded,
-  (read) => read.refill?.probed,
+  (read) => read.refill && Promise.race([read.refill.probed, read.ended()]),
   (read) => read.ended(),
 ];
 

@@ -4,20 +4,20 @@
  *
  *   tag's marker ──missing──▶ marker of the tag's group ──missing──▶ clock ──missing──▶ written anew
  *
- * The whole chain takes three round trips, and callers wait only for the one that they need:
+ * The read that finds the marker missing brings the token of its fill lease. Callers then wait for one round trip:
  *
- *   1. probe all three keys, which gets the fill leases of the missing ones    some values are known to be dead
- *   2. read the first one that exists, at `quorum`                             the marker is known
- *   3. store the missing markers with their leases' tokens
+ *   1. read the group's marker and the clock at `quorum`    the marker is known
+ *      probe both at their leaders                           some values are known to be dead, also if a replica is slow
+ *   2. store the marker with its token, and refill the group's
  *
- * The tokens come before the read. An invalidation that the read does not show yet deletes the markers later, and that
- * voids the tokens or removes what was stored.
+ * A token comes before the read at `quorum`. An invalidation that the read does not show yet deletes the marker later,
+ * and that voids the token or removes what was stored.
  */
 
 import { Encoding, type Version } from '../../protocol/index.js';
 import { type Cluster, Level, ResultKind, tokenOf } from '../requests/cluster.js';
-import type { Clock } from './clock.js';
-import { boundOf } from './clock-log.js';
+import type { Clock, ClockReading } from './clock.js';
+import { boundOf, isLogged } from './clock-log.js';
 import { ALWAYS, CLOCK_TTL_MS, groupKey, groupOf, type Marker, markerOf, TAG_TTL_MS, tagKey } from './markers.js';
 import { NEVER } from './options.js';
 
@@ -36,12 +36,6 @@ interface Probe {
   readonly token: Version | undefined;
 }
 
-/** A probe that has failed is undefined. */
-interface Probes {
-  readonly own: Probe | undefined;
-  readonly group: Probe | undefined;
-}
-
 export class Refill {
   /** Values from before this moment are dead, whatever the marker will be. */
   deadBefore = NEVER;
@@ -51,48 +45,54 @@ export class Refill {
   readonly probed: Promise<unknown>;
   /** The new marker holds for the calls that found it missing, even if it cannot be stored. */
   readonly marker: Promise<Marker>;
-  /** Once `marker` has resolved: the end of its write. Never rejects. */
+  /** Once `marker` has resolved: the end of its writes. Never rejects. */
   stored: Promise<unknown> | undefined;
 
-  constructor(private readonly job: RefillJob) {
-    const probed = this.#probe();
-    this.probed = probed;
-    this.marker = probed.then((probes) => probes.own?.marker ?? this.#fill(probes));
-  }
-
-  async #probe(): Promise<Probes> {
-    const { job } = this;
+  /** Without a token, as after a read at `quorum`, the refill first asks for one. */
+  constructor(
+    private readonly job: RefillJob,
+    token: Version | undefined,
+  ) {
+    const key = tagKey(job.scope, job.tag);
     const clockMoment = probeClock(job);
-    const [own, group] = await Promise.all([
-      probe(job, tagKey(job.scope, job.tag)),
-      probe(job, groupKey(job.scope, job.tag)),
-    ]);
-    if (own?.marker === undefined && group !== undefined) this.deadBefore = group.marker?.dead ?? (await clockMoment);
-    return { own, group };
+    const group = probe(job, groupKey(job.scope, job.tag));
+    const own = token === undefined ? probe(job, key) : Promise.resolve({ key, marker: undefined, token });
+    this.probed = Promise.all([own, group]).then(async ([own, group]) => {
+      if (own?.marker === undefined && group !== undefined) this.deadBefore = group.marker?.dead ?? (await clockMoment);
+    });
+    this.marker = own.then((found) => found?.marker ?? this.#fill(found, group, clockMoment));
   }
 
-  async #fill({ own, group }: Probes): Promise<Marker> {
+  /** Whether the invalidation of any tag after this reading may end the values that have it as their stamp. */
+  followsClock(reading: ClockReading | undefined): boolean {
+    return reading === undefined || !('log' in reading) || isLogged(reading.log, groupOf(this.job.tag));
+  }
+
+  async #fill(own: Probe | undefined, group: Promise<Probe | undefined>, started: Promise<unknown>): Promise<Marker> {
     const { job } = this;
     const { cluster, clock, scope, tag, deadlineAt } = job;
-    const mayHaveGroup = group === undefined || group.marker !== undefined;
+    const ofClock = clock.sure(scope, groupOf(tag), deadlineAt, started);
+    // The group's marker may make it needless.
+    ofClock.catch(() => undefined);
     const how = { as: ResultKind.VALUE, deadlineAt, bulk: 'crowd', level: Level.BEST } as const;
-    const ofGroup = mayHaveGroup ? markerOf(await cluster.read(groupKey(scope, tag), how)) : undefined;
-    const dead = ofGroup?.dead ?? (await clock.sure(scope, groupOf(tag), deadlineAt));
+    const ofGroup = markerOf(await cluster.read(groupKey(scope, tag), how));
+    const dead = ofGroup?.dead ?? (await ofClock);
     if (dead === ALWAYS) return { dead, stale: NEVER };
     if (ofGroup === undefined) this.clockMoment = dead;
-    this.stored = Promise.all([fill(job, group, dead, CLOCK_TTL_MS), fill(job, own, dead, TAG_TTL_MS)]);
+    this.stored = Promise.all([fill(job, own, dead, TAG_TTL_MS), refillGroup(job, group)]);
     return { dead, stale: NEVER };
   }
 }
 
-/** Refills the marker of the tag's group, if it is missing. */
-export async function refillGroup(job: RefillJob): Promise<void> {
-  const group = await probe(job, groupKey(job.scope, job.tag));
+/** Refills the marker of the tag's group, if it is missing. Never rejects. */
+export async function refillGroup(job: RefillJob, probed = probe(job, groupKey(job.scope, job.tag))): Promise<void> {
+  const group = await probed;
   if (group?.token === undefined) return;
-  const dead = await job.clock.sure(job.scope, groupOf(job.tag), job.deadlineAt);
+  const dead = await job.clock.sure(job.scope, groupOf(job.tag), job.deadlineAt).catch(() => ALWAYS);
   if (dead !== ALWAYS) await fill(job, group, dead, CLOCK_TTL_MS);
 }
 
+/** Undefined if it fails. */
 async function probe({ cluster, deadlineAt }: RefillJob, key: string): Promise<Probe | undefined> {
   try {
     const how = { as: ResultKind.FOUND_BYTES, deadlineAt, bulk: 'crowd', lease: 'take', isVersioned: true } as const;

@@ -1,5 +1,6 @@
 /** The tags of one client: reads markers, takes stamps, and invalidates. */
 
+import type { Version } from '../../protocol/index.js';
 import { youngList } from '../base/young.js';
 import type { Near } from '../near/near.js';
 import { type Cluster, Level, ResultKind } from '../requests/cluster.js';
@@ -106,12 +107,14 @@ export class Tags {
   #fetch(scope: string, tag: string, level: number, deadlineAt: number, isNear: boolean): MarkerRead {
     const { cluster, near, clock } = this;
     const key = tagKey(scope, tag);
-    const refill = (): Refill => new Refill({ cluster, clock, scope, tag, deadlineAt });
+    const refill = (token: Version | undefined): Refill =>
+      new Refill({ cluster, clock, scope, tag, deadlineAt }, token);
+    const lease = level === Level.LEADER ? 'take' : undefined;
     if (isNear && near?.mayKeep(key)) {
-      const text = near.marker(key, () => cluster.read(key, { as: ResultKind.KEPT, deadlineAt, bulk: 'crowd' }));
+      const text = near.marker(key, () => cluster.read(key, { as: ResultKind.KEPT, deadlineAt, bulk: 'crowd', lease }));
       return new MarkerRead(scope, text, refill, clock.refused);
     }
-    const how = { as: ResultKind.VALUE, deadlineAt, bulk: 'crowd', level, sharing: this.#unsent } as const;
+    const how = { as: ResultKind.VALUE, deadlineAt, bulk: 'crowd', level, lease, sharing: this.#unsent } as const;
     const fetch = (): MarkerRead => new MarkerRead(scope, cluster.read(key, how), refill, clock.refused);
     const fetched = this.#unsent.add(scope, tag, level, deadlineAt, fetch);
     if (isNear) void fetched.responded.then(() => this.#watchOuter(fetched));

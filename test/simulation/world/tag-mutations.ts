@@ -23,5 +23,7 @@ export function mutatedIssue(draft: Draft, mutations: Mutations, issue: () => Pr
   }
   if (mutations.has('staleForGood') && isReplacing && !isRefill) draft.extras.fill(0, 0, 8);
   const isMarkerRead = isRead && kind === 'tag' && resultKind === ResultKind.VALUE;
-  return mutations.has('missingIsValid') && isMarkerRead ? issue().then((text) => text ?? NEVER + NEVER) : issue();
+  return mutations.has('missingIsValid') && isMarkerRead
+    ? issue().then((text) => (typeof text === 'string' ? text : NEVER + NEVER))
+    : issue();
 }

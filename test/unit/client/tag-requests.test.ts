@@ -1,5 +1,6 @@
 /** The requests that tags send, with their order and levels, and what follows when they fail. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { groupKey } from '../../../src/client/tags/markers.js';
 import { fakeHenge } from '../../../src/client/testing/index.js';
 import { type ConnectOptions, Henge } from '../../../src/index.js';
 import { Opcode, RequestFlag, type RequestFrame, Status } from '../../../src/protocol/index.js';
@@ -36,6 +37,8 @@ describe('on three nodes', () => {
     }
     seen = [];
     await client.set('k', 1, { tags });
+    // The refill of the group's marker ends after the call.
+    await eventually(async () => expect(await client.has(groupKey('', 't'))).toBe(true));
     seen = [];
   }
 
@@ -49,14 +52,13 @@ describe('on three nodes', () => {
     await client.invalidateTags(tags);
     expect(seen.splice(0)).toEqual(['append clock 0', 'delete group 0', 'delete tag 0']);
     expect(await client.get('k')).toBeUndefined();
-    await eventually(() => expect(seen).toHaveLength(8));
+    await eventually(() => expect(seen).toHaveLength(9));
     // The requests of one step go to several nodes, and arrive in any order.
-    expect([1, 1, 3, 1, 2].map((count) => seen.splice(0, count).sort())).toEqual([
+    expect([1, 1, 4, 3].map((count) => seen.splice(0, count).sort())).toEqual([
       ['get value 0'],
       ['get tag 0'],
-      ['get clock 0', 'get group 0', 'get tag 0'],
-      ['get clock 1'],
-      ['set group 0', 'set tag 0'],
+      ['get clock 0', 'get clock 1', 'get group 0', 'get group 1'],
+      ['get clock 1', 'set group 0', 'set tag 0'],
     ]);
   });
 
