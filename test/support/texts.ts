@@ -1,7 +1,7 @@
 /** Texts and their bytes, valid or not, around every size at which the client converts them another way. */
 import { Buffer } from 'node:buffer';
 import * as fc from 'fast-check';
-import { decodeText, LONG_BYTES_MIN } from '../../src/client/codec/text.js';
+import { decodeText } from '../../src/client/codec/text.js';
 
 const FILLERS = ['a', '<p>Größe</p>', 'ÿ', '<b>5 €</b>', '日本語', '😀', 'a😀', 'я'];
 /** The first and last characters of each length in UTF-8, the BOM, U+FFFD itself, and halves of characters. */
@@ -15,7 +15,7 @@ const ODD_BYTES =
     .map((hex) => Buffer.from(hex, 'hex'));
 
 /** 31, 127, 255 and 65,535 are limits of MessagePack's strings and bundles, and 40 and 4,096 of the frame writer. */
-const SIZES = [0, 31, 40, 127, 255, LONG_BYTES_MIN, 4_096, 35_000, 65_535];
+const SIZES = [0, 31, 40, 127, 255, 1_024, 4_096, 35_000, 65_535];
 /** Node makes an external string from 1,031,913 characters on. */
 export const HUGE_SIZES = [1_031_913, 2_000_000];
 
