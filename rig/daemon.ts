@@ -86,6 +86,11 @@ export abstract class Daemon implements AsyncDisposable {
     return String(this.#readyLine?.redis);
   }
 
+  /** The same of the cluster port, with `--redis-cluster`. */
+  get redisCluster(): string {
+    return String(this.#readyLine?.redisCluster);
+  }
+
   get redisUrl(): string {
     return `redis://${this.redis}`;
   }

@@ -2,7 +2,10 @@
 import { readFileSync } from 'node:fs';
 
 const MANUAL = 'docs/integrations/redis-libraries.md';
-const TITLES = { scripts: '[scripts](redis.md#lua-scripts)' };
+const TITLES = {
+  scripts: '[scripts](redis.md#lua-scripts)',
+  'cluster port': '[cluster port](redis.md#the-cluster-port) only',
+};
 
 const read = (path) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
 const namesIn = (text, row) => Array.from(text.matchAll(row), (match) => match.slice(1).join('|'));

@@ -94,6 +94,7 @@ const WARNINGS = {
     'users-file': 'The file of `--users` is invalid. The old users stay, and a restart would fail',
     'secret-file': 'A restart would fail with the present `--secret-file`',
     'sets-off': 'a member of the last release, even an absent one, keeps sets and large collections off',
+    'cluster-port-missing': 'this node has `--redis-cluster`, and another member lacks it or names the same address',
     'scripts-differ': 'the members differ in `--scripts`, or one of the last release has scripts off',
     'quota-file': "The node's `--quota-file` is invalid, or not in force",
     'quota-prefix': 'A prefix in that file looks like a mistake',

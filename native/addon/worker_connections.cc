@@ -40,13 +40,13 @@ static napi_value makeValue(napi_env env, const ConnectionCounts& counts) {
                     "open, clients, watchers, accepted, refused, timedOut, unsentBytes, redisClients, forwarders, "
                     "redisCommands, forwarded, forwardsInDoubt, subscribers, sinks, published, delivered, messageGaps, "
                     "tooFewCopies, redisDegradedReads, redisWritesRepeated, redisWritesUncertain, redisWritesDropped, "
-                    "slowedWrites, movableSubscribers, ungranted",
+                    "slowedWrites, movableSubscribers, ungranted, redisRedirects",
                     counts.open, counts.clients, counts.watchers, counts.accepted, counts.refused, counts.timedOut,
                     counts.unsentBytes, counts.redisClients, counts.forwarders, counts.redisCommands, counts.forwarded,
                     counts.forwardsInDoubt, counts.subscribers, counts.sinks, counts.published, counts.delivered,
                     counts.messageGaps, counts.tooFewCopies, counts.redisDegradedReads, counts.redisWrites.repeated,
                     counts.redisWrites.uncertain, counts.redisWrites.dropped, counts.slowedWrites,
-                    counts.movableSubscribers, counts.ungranted);
+                    counts.movableSubscribers, counts.ungranted, counts.redisRedirects);
 }
 
 static napi_value makeValue(napi_env env, const FailedHandshakes& failed) {
@@ -122,8 +122,32 @@ napi_value serveRedis(const Call& call, WorkerBox& box) {
   };
   const bool isRead = fields.isObject() && fields.at("needsUser").boolean(&settings.needsUser) &&
                       fields.at("level").integer(WriteLevel::ONE, WriteLevel::ALL, &settings.level) &&
+                      fields.optional("port").integer(0, UINT16_MAX, &settings.port) &&
+                      fields.optional("clusterPort").integer(0, UINT16_MAX, &settings.clusterPort) &&
+                      fields.optional("hasTls").boolean(&settings.hasTls) &&
                       readPairs("facts", &settings.facts) && readPairs("config", &settings.config);
   if (isRead) box.engine().session().redis().node().settings = std::move(settings);
+  return nullptr;
+}
+
+napi_value listClusterPorts(const Call& call, WorkerBox& box) {
+  constexpr size_t FIELDS = 4;
+  std::vector<std::string> list;
+  if (!readList(call, call.at(0, "members"), "members", &list)) return nullptr;
+  const auto readNumber = [](const std::string& text, uint16_t* number) {
+    int64_t read = 0;
+    const bool isRead = redis::readInteger(text, &read) && read > 0 && read <= UINT16_MAX;
+    *number = static_cast<uint16_t>(read);
+    return isRead;
+  };
+  std::vector<redis::SlotMap::Member> members;
+  bool isValid = list.size() % FIELDS == 0;
+  for (size_t i = 0; isValid && i < list.size(); i += FIELDS) {
+    auto& member = members.emplace_back(redis::SlotMap::Member{0, list[i + 1], list[i + 2], 0});
+    isValid = readNumber(list[i], &member.number) && readNumber(list[i + 3], &member.port);
+  }
+  if (require(call.env(), isValid, "Each member must have a number, an id, a host and a port"))
+    box.engine().session().redis().node().slotMap.setMembers(std::move(members));
   return nullptr;
 }
 
@@ -346,6 +370,8 @@ std::vector<Method> connectionMethods() {
       {"enableScripts", locked<enableScripts>},
       {"serveRedis", locked<serveRedis>},
       {"listenRedis", locked<loop<&Loop::listenRedis>>},
+      {"listenRedisCluster", locked<loop<&Loop::listenRedisCluster>>},
+      {"listClusterPorts", locked<listClusterPorts>},
       {"stopListening", locked<loop<&Loop::stopListening>>},
       {"adopt", locked<adopt>},
       {"address", locked<address>},

@@ -22,6 +22,20 @@ uint16_t Routes::leaderOf(uint16_t slot) {
              : view_.nodeOf(replicaSet.replicas[0]);
 }
 
+uint16_t Routes::firstLeaderOf(uint32_t slot) const {
+  const ReplicaSet replicaSet = view_.replicaSetCopy(slot);
+  const Replica* end = replicaSet.replicas + replicaSet.length;
+  const auto isHome = [](const Replica& replica) { return (replica.role & ReplicaMark::HOME) != 0; };
+  const Replica* first = std::find_if(replicaSet.replicas, end, isHome);
+  if (first == end) first = replicaSet.replicas;
+  return first == end || roleOf(first->role) == ReplicaRole::AWAY ? 0 : view_.nodeOf(*first);
+}
+
+uint32_t Routes::epochOf(uint16_t node) const {
+  const auto found = epochs_.find(node);
+  return found == epochs_.end() ? 0 : found->second;
+}
+
 void Routes::reroute(uint16_t slot, uint16_t node) {
   follow();
   const ReplicaSet replicaSet = view_.replicaSetCopy(slot);

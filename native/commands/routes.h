@@ -6,6 +6,7 @@
 #pragma once
 
 #include <bitset>
+#include <map>
 #include <vector>
 
 #include "../store/view.h"
@@ -25,6 +26,8 @@ class Routes {
 
   // 0: no node does.
   uint16_t leaderOf(uint16_t slot);
+  // The slot's leader before any hand-over of this epoch, on which all nodes agree. 0: it had none.
+  uint16_t firstLeaderOf(uint32_t slot) const;
   // The node has responded with MOVED for this slot.
   void reroute(uint16_t slot, uint16_t node);
   // This node, and all others that have a copy of a slot or are to get one, and are not away.
@@ -38,6 +41,9 @@ class Routes {
   // Whether this worker has lost the node, or finds it silent (server/forwarding/forwarder_health.cc).
   bool hasFailed(uint16_t node) const { return failed_[node]; }
   void setFailed(uint16_t node, bool hasFailed) { failed_[node] = hasFailed; }
+  // The epoch in the node's last response to a heartbeat of this worker; 0: there was none.
+  uint32_t epochOf(uint16_t node) const;
+  void setEpoch(uint16_t node, uint32_t epoch) { epochs_[node] = epoch; }
   // Whether members of the slot's replica set are away, and none of them because it stops gracefully.
   bool isFailingOver(uint16_t slot) const;
 
@@ -52,6 +58,7 @@ class Routes {
   std::vector<uint16_t> nodes_;     // empty: not looked for in this epoch
   bool isChanging_ = false;
   std::bitset<UINT16_MAX + 1> failed_;
+  std::map<uint16_t, uint32_t> epochs_;
 };
 
 }  // namespace henge

@@ -42,7 +42,7 @@ const Texts LARGEST = split(
     "config get | P;publish S V;spublish S V;subscribe | N;subscribe | L;psubscribe | P;ssubscribe | k;unsubscribe | N;"
     "punsubscribe | V;sunsubscribe | L;pubsub numsub | N;pubsub channels P;memory usage H | samples 0;"
     "slowlog get -1;slowlog get | V;eval return 1 S | V;eval_ro return 0 | x;evalsha V 0;evalsha_ro k 9 | L;"
-    "script exists | k",
+    "script exists | k;cluster keyslot V;readonly;readwrite;asking",
     ';');
 
 class Samples {

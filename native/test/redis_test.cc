@@ -39,7 +39,8 @@ const Texts ON_CHANNELS =
 const Texts WALKS = split("scan 0 count 99;keys *;dbsize;randomkey;flushdb;flushall;info", ';');
 const Texts WITHOUT_DATA = split(
     "multi;exec;discard;unwatch;ping;echo v;select 0;hello 2;auth nobody v;client list;acl whoami;time;role;command;"
-    "config get *;reset;quit;unsubscribe;punsubscribe;sunsubscribe;slowlog len",
+    "config get *;reset;quit;unsubscribe;punsubscribe;sunsubscribe;slowlog len;cluster slots;readonly;readwrite;"
+    "asking",
     ';');
 // The tests below run the other samples within scripts.
 const Texts ON_SCRIPTS = split("eval;eval_ro;evalsha;evalsha_ro;script", ';');

@@ -41,7 +41,7 @@ const TOPICS = {
   },
   platforms: { names: /^(arm64|kernel-headers|runtimes|text|processor)/, programs: ['runtimes'] },
   frameworks: { names: /^(adapter|next|session|example|fake-timers)/, programs: ['frameworks'] },
-  redis: { names: /redis|^import/, programs: ['frameworks', 'php'] },
+  redis: { names: /redis|^import/, programs: ['frameworks', 'php', 'django'] },
   registries: { names: /kubernetes|etcd|^(helm|registry)/ },
   regions: { names: /^(region|shared-patterns)/ },
   suites: { names: /^bench-suites/ },

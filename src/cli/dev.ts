@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { loadAddon } from '../store/load.js';
 import { examples, parseCount, print, valueOption } from './command.js';
-import { DATA_PORT, type DevOptions, REDIS_PORT } from './dev/options.js';
+import { DATA_PORT, type DevOptions, REDIS_CLUSTER_PORT, REDIS_PORT } from './dev/options.js';
 
 export function define(command: Command): void {
   command
@@ -12,6 +12,11 @@ export function define(command: Command): void {
     .option(
       '--base-redis-port <PORT>',
       `Redis port of the first node, if it is free (default: ${REDIS_PORT}, or with another --base-port any free port)`,
+      parseCount,
+    )
+    .option(
+      '--base-redis-cluster-port <PORT>',
+      `the same for clients of Redis Cluster (default: ${REDIS_CLUSTER_PORT})`,
       parseCount,
     )
     .option('--dir <FOLDER>', 'folder for registry and logs (default: a new temporary folder)')

@@ -66,6 +66,8 @@ export const MemberRecord = BaseMember.extend({
   address: z.string(),
   unix: z.string().optional(),
   http: z.string().optional(),
+  /** HOST:PORT for clients of Redis Cluster. A node of 0.7.0 drops this field when it writes the record. */
+  redisCluster: z.string().optional(),
   wanted: z.enum(['in', 'drain', 'gone']),
   /** Identifies the store's memory, not the process. Empty until the node has started once. */
   incarnation: z.string(),
@@ -310,6 +312,7 @@ const TopologyMember = BaseMember.extend({
   address: z.string(),
   unix: z.string().exactOptional(),
   http: z.string().exactOptional(),
+  redisCluster: z.string().exactOptional(),
   state: z.enum(['in', 'away', 'returning', 'drain', 'gone']),
   /** It has no slots yet. */
   isJoining: z.boolean().exactOptional(),
@@ -390,6 +393,7 @@ export function topologyView(
       address: record?.address ?? '',
       ...(record?.unix !== undefined && { unix: record.unix }),
       ...(record?.http !== undefined && { http: record.http }),
+      ...(record?.redisCluster !== undefined && { redisCluster: record.redisCluster }),
       zone: base.zone,
       weight: base.weight,
       state: stateOf(current, base.name, record),

@@ -37,6 +37,8 @@ export interface DevClusterOptions {
   readonly baseHttpPort: number;
   /** The Redis port of the first node. A node whose port is taken uses a free one; missing: all nodes do. */
   readonly baseRedisPort?: number | undefined;
+  /** The same for the cluster port. */
+  readonly baseRedisClusterPort?: number | undefined;
   /** The folder for registry and logs; a new temporary one by default. */
   readonly folder?: string;
   /** The nodes listen on all IPv4 addresses, without authentication. They still advertise 127.0.0.1. */
@@ -50,13 +52,15 @@ export interface DevNode {
   readonly address: string;
   readonly http: string;
   readonly redisPort: number;
+  readonly redisClusterPort: number;
   readonly log: string;
   readonly pid: number;
 }
 
 interface Running extends DevNode {
-  /** 0 until the node has chosen one. */
+  /** 0 until the node has chosen them. */
   redisPort: number;
+  redisClusterPort: number;
   readonly child: ChildProcess;
   /** Resolves to a sentence about the node's end. */
   readonly ended: Promise<string>;
@@ -90,7 +94,7 @@ export class DevCluster {
       name,
       address: `${HOST}:${options.basePort + index}`,
       http: `${HOST}:${options.baseHttpPort + index}`,
-      redisPort: redisPortOf(options, index),
+      ...redisPortsOf(options, index),
     }));
     const words = [`--registry=${location}`, ...(options.serveArguments ?? [])];
     try {
@@ -121,13 +125,19 @@ export class DevCluster {
 
   /** Resolves when the node serves. From then on it is restarted whenever it dies. */
   async #run(plan: NodePlan, words: readonly string[]): Promise<void> {
-    const redisPort = (await isFree({ host: this.listenHost, port: plan.redisPort })) ? plan.redisPort : 0;
+    const ifFree = async (port: number): Promise<number> =>
+      (await isFree({ host: this.listenHost, port })) ? port : 0;
+    const placed = {
+      ...plan,
+      redisPort: await ifFree(plan.redisPort),
+      redisClusterPort: await ifFree(plan.redisClusterPort),
+    };
     this.#stopping.signal.throwIfAborted();
-    const placed = { ...plan, redisPort };
     const node = startNode(placed, this.folder, [...listenersOf(placed, this.listenHost), ...words]);
     this.#running.set(plan.name, node);
-    node.redisPort = (await becomeReady(node)).redisPort ?? redisPort;
-    // The node returns at the same Redis port, so that its clients find it again.
+    const { redisPort = 0, redisClusterPort = 0 } = await becomeReady(node);
+    Object.assign(node, { redisPort, redisClusterPort });
+    // The node returns at the same Redis ports, so that its clients find it again.
     void node.ended.then((how) => (node.hasLeft ? undefined : this.#runAgain(node, words, how)));
   }
 
@@ -141,12 +151,19 @@ export class DevCluster {
   }
 }
 
-type NodePlan = Pick<DevNode, 'name' | 'address' | 'http' | 'redisPort'>;
+type NodePlan = Pick<DevNode, 'name' | 'address' | 'http' | 'redisPort' | 'redisClusterPort'>;
 
-/** 0, for any free port, if the node's own would be a data or HTTP port of the cluster. */
-function redisPortOf({ nodes, basePort, baseHttpPort, baseRedisPort }: DevClusterOptions, index: number): number {
-  const port = baseRedisPort === undefined ? 0 : baseRedisPort + index;
-  return [basePort, baseHttpPort].some((base) => port >= base && port < base + nodes) ? 0 : port;
+/** A node's Redis ports. Each is 0, for any free port, if the cluster needs that port for something else. */
+function redisPortsOf(options: DevClusterOptions, index: number): Pick<NodePlan, 'redisPort' | 'redisClusterPort'> {
+  const { nodes, basePort, baseHttpPort, baseRedisPort, baseRedisClusterPort } = options;
+  const portFrom = (base: number | undefined, ...others: (number | undefined)[]): number => {
+    const port = base === undefined ? 0 : base + index;
+    return others.some((other) => other !== undefined && port >= other && port < other + nodes) ? 0 : port;
+  };
+  return {
+    redisPort: portFrom(baseRedisPort, basePort, baseHttpPort),
+    redisClusterPort: portFrom(baseRedisClusterPort, basePort, baseHttpPort, baseRedisPort),
+  };
 }
 
 /**
@@ -161,14 +178,20 @@ export async function found(location: string, names: readonly string[]): Promise
 }
 
 /** A container's published ports lead to its own address, while clients outside it connect to 127.0.0.1. */
-function listenersOf({ address, http, redisPort }: NodePlan, host: string): string[] {
-  const listeners = [`--listen=${address}`, `--http=${http}`, `--redis=${HOST}:${redisPort}`];
+function listenersOf({ address, http, redisPort, redisClusterPort }: NodePlan, host: string): string[] {
+  const listeners = [
+    `--listen=${address}`,
+    `--http=${http}`,
+    `--redis=${HOST}:${redisPort}`,
+    `--redis-cluster=${HOST}:${redisClusterPort}`,
+  ];
   if (host === HOST) return listeners;
   const advertised = [`--advertise=${address}`, `--advertise-http=${http}`];
   return [...listeners.map((word) => word.replace(HOST, host)), ...advertised, '--insecure'];
 }
 
-function startNode({ name, address, http, redisPort }: NodePlan, folder: string, words: readonly string[]): Running {
+function startNode(plan: NodePlan, folder: string, words: readonly string[]): Running {
+  const { name } = plan;
   const log = join(folder, `${name}.log`);
   const main = fileURLToPath(new URL('../cli/main.js', import.meta.url));
   const output = openSync(log, 'a', 0o600);
@@ -184,7 +207,7 @@ function startNode({ name, address, http, redisPort }: NodePlan, folder: string,
       resolve(signal ?? `exit status ${status}`);
     });
   });
-  const node = { name, address, http, redisPort, log, pid: child.pid ?? 0, child, ended, hasLeft: false };
+  const node = { ...plan, log, pid: child.pid ?? 0, child, ended, hasLeft: false };
   return node;
 }
 

@@ -51,6 +51,8 @@ export interface NodeFacts {
   readonly whyScriptsDiffer?: string | undefined;
   /** Members of 0.7.0, if this node has a Redis port. */
   readonly membersWithoutSets?: readonly string[];
+  /** Members without a cluster port of their own, if this node has one. */
+  readonly membersWithoutClusterPort?: readonly string[];
   /** Why the registry refuses writes, although it responds. */
   readonly whyRegistryUnwritable?: string | undefined;
   readonly registry?: RegistryHealth;
@@ -231,6 +233,12 @@ const WARNINGS = {
     ({ membersWithoutSets: names = [] }) =>
       `Redis sets and large collections are off until you upgrade or remove ${names.join(', ')}`,
     ({ membersWithoutSets: names = [] }) => names.length > 0,
+  ],
+  'cluster-port-missing': [
+    ({ membersWithoutClusterPort: names = [] }) =>
+      `Redis Cluster clients need a second hop for the slots of ${names.join(', ')}: ` +
+      'give each node --redis-cluster, with an address of its own',
+    ({ membersWithoutClusterPort: names = [] }) => names.length > 0,
   ],
   'quota-file': [
     ({ quotas }) => `the declared quotas are not applied: ${quotas?.whyFileUnused}`,

@@ -62,6 +62,8 @@ export interface ConnectionCounts {
   readonly delivered: number;
   readonly messageGaps: number;
   readonly redisCommands: number;
+  /** Those that got MOVED. */
+  readonly redisRedirects: number;
   /** Reads of Redis clients that replicas served, once for each slot of a command. */
   readonly redisDegradedReads: number;
   readonly redisWritesRepeated: number;

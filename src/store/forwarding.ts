@@ -11,6 +11,10 @@ export interface RedisOptions {
   /** Lines of INFO's section Server, and what CONFIG GET shows: each a `byteList` of names and values in turn. */
   readonly facts: Uint8Array;
   readonly config: Uint8Array;
+  /** The Redis port and the cluster port, as they were bound. */
+  readonly port?: number | undefined;
+  readonly clusterPort?: number | undefined;
+  readonly hasTls?: boolean;
 }
 
 export interface NativeForwarding {
@@ -34,6 +38,9 @@ export interface NativeForwarding {
   enableScripts(timeLimitMs: number): void;
   /** As listen(), for Redis clients. */
   listenRedis(descriptor: number): void;
+  listenRedisCluster(descriptor: number): void;
+  /** Sets the members that the slot map may name: a `byteList` of each one's number, id, host and cluster port. */
+  listClusterPorts(members: Uint8Array): void;
   /**
    * Refuses scripts, and names this member, which runs none. No bytes: all members run them. Unless `isForAll`, only
    * callers who may write every key get them.

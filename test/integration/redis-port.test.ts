@@ -346,6 +346,9 @@ describe('a port that another process has', () => {
       using redis = open(url);
       expect(await redis.incr('count')).toBe(1);
       expect(await redis.eval('return 7', 0)).toBe(7);
+      const [, clusterAddress] = /redis:\/\/\S+ +(\S+)/.exec(lines.join('\n')) ?? [];
+      using ofCluster = open(`redis://${clusterAddress}`);
+      expect(await ofCluster.cluster('NODES')).toContain(`${clusterAddress}@0 myself,master`);
     } finally {
       dev.kill('SIGINT');
       await ended;

@@ -9,6 +9,7 @@
 #include "../routes.h"
 #include "broker.h"
 #include "reach.h"
+#include "slot_map.h"
 #include "table.h"
 
 namespace henge::redis {
@@ -22,6 +23,9 @@ struct Settings {
   uint8_t level = WriteLevel::ONE;
   Pairs facts;   // for INFO
   Pairs config;  // for CONFIG GET
+  uint16_t port = 0;
+  uint16_t clusterPort = 0;
+  bool hasTls = false;
 };
 
 class Scripts;
@@ -32,8 +36,10 @@ struct Node {
   Routes& routes;
   Broker& broker;
   Settings settings = {};
+  SlotMap slotMap{routes};
   uint32_t clients = 0;
   uint64_t commands = 0;
+  uint64_t redirects = 0;
   uint64_t random = 0;
   int64_t opened = 0;  // connections so far
   Scripts* scripts = nullptr;  // nullptr: they are off
@@ -57,7 +63,8 @@ struct Login {
 
 struct Client {
   int64_t id = 0;
-  uint8_t version = 2;  // of RESP
+  bool isOfCluster = false;  // it is on the cluster port (slot_map.h)
+  uint8_t version = 2;       // of RESP
   int database = 0;
   std::string name;
   std::string libraryName;
@@ -80,10 +87,12 @@ struct Client {
   size_t subscriptions = 0;  // of all kinds
   size_t patterns = 0;
   size_t shardChannels = 0;
-  bool hasPublished = false;  // or has sent a command to do so
+  bool hasPublished = false;   // or has sent a command to do so
+  bool followsShards = false;  // it has sent SSUBSCRIBE on the cluster port
 
   // RESP2 cannot tell messages from replies, so it allows a subscriber only a few commands.
   bool isListening() const { return version == 2 && subscriptions > 0; }
+  std::string_view mode() const { return isOfCluster ? "cluster" : "standalone"; }
   // The memory that it holds besides its own size.
   size_t bytes() const;
 };

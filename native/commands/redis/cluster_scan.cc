@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "../../store/slot_bits.h"
 #include "walk_steps.h"
 
 namespace henge::redis {
@@ -17,10 +18,11 @@ uint64_t nextOf(const Part& part) { return static_cast<uint64_t>(part.number); }
 }  // namespace
 
 ClusterScan::ClusterScan(const Call& call, Wanted wanted, uint64_t position)
-    : position_(position), routes_(call.node.routes), wanted_(std::move(wanted)), rights_(call.client.rights) {}
+    : position_(position), routes_(call.node.routes), wanted_(std::move(wanted)), rights_(call.client.rights),
+      ownSlots_(call.client.isOfCluster ? call.node.slotMap.ownSlots() : ""), asksAll_(ownSlots_.empty()) {}
 
 size_t ClusterScan::bytes() const {
-  size_t bytes = result.size() + wanted_.pattern.size() + wanted_.type.size();
+  size_t bytes = result.size() + wanted_.pattern.size() + wanted_.type.size() + ownSlots_.size();
   for (const std::string& response : responses_) bytes += response.size();
   return bytes;
 }
@@ -34,6 +36,7 @@ bool ClusterScan::givesUp(uint32_t stalls) {
 
 void ClusterScan::next(std::vector<Task>* tasks) {
   if (!responses_.empty()) stalls_ = join() ? 0 : stalls_ + 1;
+  if (stalls_ > 0 && !std::exchange(asksAll_, true)) stalls_ = 0;
   if (stalls_ > 0 && givesUp(stalls_)) return;
   if (stalls_ == 0 && (steps_++ > 0 || isAtEnd()) && isDone()) return finish();
   const std::string numbers[] = {std::to_string(position_), std::to_string(wanted_.keysPerStep),
@@ -48,7 +51,7 @@ void ClusterScan::next(std::vector<Task>* tasks) {
   appendWords(&task.commands, words);
   for (const uint16_t node : routes_.nodes()) {
     task.node = node;
-    tasks->push_back(task);
+    if (asksAll_ || node == routes_.self()) tasks->push_back(task);
   }
   responses_.assign(tasks->size(), {});
 }
@@ -74,7 +77,7 @@ bool ClusterScan::join() {
   const uint64_t first = slotAt(position_);
   uint64_t next = positionOf(slotCount());
   for (const Reply& reply : all) next = std::min(next, reply.next);
-  std::vector<const Reply*> leaders;  // by slot, from the first on
+  std::vector<const Reply*> leaders;  // by slot, from the first on; nullptr: it is skipped
   for (uint64_t slot = first; positionOf(slot) < next; slot++) {
     const size_t bit = slot - first;
     const auto leads = [&](const Reply& reply) {
@@ -82,11 +85,12 @@ bool ClusterScan::join() {
       return isLed && (slot < slotAt(next) || reply.next == next);
     };
     const auto leader = std::find_if(all.begin(), all.end(), leads);
-    if (leader == all.end()) next = positionOf(slot);
+    if (!ownSlots_.empty() && !hasSlot(ownSlots_, static_cast<uint32_t>(slot))) leaders.push_back(nullptr);
+    else if (leader == all.end()) next = positionOf(slot);
     else leaders.push_back(&*leader);
   }
   if (leaders.empty()) return false;
-  if (leaders.front()->isAnew) goBack();
+  if (leaders.front() != nullptr && leaders.front()->isAnew) goBack();
   const auto addKeys = [&](uint64_t begin, uint64_t end) {
     for (const Reply& reply : all) {
       Part slot;

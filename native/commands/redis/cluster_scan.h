@@ -1,6 +1,8 @@
 // A walk over the keys of all leaders, which jobs build on. In each step it asks every node for the keys from one
 // position on (walk_steps.h). It keeps those before the lowest position that a node reached, and before the first slot
 // that no node led at that moment. So a key that exists throughout is found, however its slot moves.
+//
+// On the cluster port it skips the slots of other owners, and asks only this node until it meets a slot of another.
 #pragma once
 
 #include "call.h"
@@ -55,6 +57,8 @@ class ClusterScan : public Job {
   Routes& routes_;
   const Wanted wanted_;
   const std::shared_ptr<const Rights> rights_;
+  const std::string ownSlots_;  // empty: it covers all slots
+  bool asksAll_;
   std::vector<std::string> responses_;
   uint32_t stalls_ = 0;
 };

@@ -27,7 +27,9 @@ void describeServer(const Client& client, Results results) {
   results.integer(client.version);
   results.bytes("id");
   results.integer(client.id);
-  for (const std::string_view word : {"mode", "standalone", "role", "master", "modules"}) results.bytes(word);
+  results.bytes("mode");
+  results.bytes(client.mode());
+  for (const std::string_view word : {"role", "master", "modules"}) results.bytes(word);
   results.array(0);
 }
 
@@ -115,6 +117,7 @@ void planReset(Call& call) {
 std::string reset(Client& client, const Node& node) {
   Client fresh;
   fresh.id = client.id;
+  fresh.isOfCluster = client.isOfCluster;
   fresh.isAuthenticated = !node.settings.needsUser;
   fresh.isClosing = client.isClosing;
   fresh.hasPublished = client.hasPublished;

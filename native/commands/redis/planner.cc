@@ -5,6 +5,7 @@
 
 #include "../rights.h"
 #include "channel_commands.h"
+#include "cluster_commands.h"
 #include "databases.h"
 #include "multi.h"
 #include "scripts/commands.h"
@@ -23,8 +24,10 @@ constexpr size_t HASHED_BYTES_MAX = 64 * 1024;
 // The error that keeps a command from being run or queued; empty: there is none.
 std::string refusalOf(const Client& client, const Node& node, const Command* command, const Words& words) {
   if (command == nullptr) return unknownCommand(words);
+  if (command->has(CommandFlag::CLUSTER_PORT) && !client.isOfCluster)
+    return "ERR This instance has cluster support disabled";
   if (!command->takes(words.size())) return Error::arity(command->name);
-  if (std::string refusal = refusalOfSubcommand(*command, words); !refusal.empty()) return refusal;
+  if (std::string refusal = refusalOfSubcommand(*command, words, client.isOfCluster); !refusal.empty()) return refusal;
   if (!client.isAuthenticated && !command->has(CommandFlag::BEFORE_AUTH)) return "NOAUTH Authentication required.";
   if (client.isListening() && !command->has(CommandFlag::WHILE_SUBSCRIBED)) {
     return "ERR Can't execute '" + fullNameOf(*command, words) +
@@ -41,6 +44,14 @@ std::string refusalOf(const Client& client, const Node& node, const Command* com
     if (words[i].size() > KEY_BYTES_MAX) return std::string(Error::LONG_KEY);
   }
   return std::string(isOnChannels(*command) ? refusalOnChannels(client, node, *command, words) : "");
+}
+
+// A command goes where its first key does, and a subscription where its first shard channel does.
+std::string redirectionOf(Client& client, Node& node, const Command& command, const Words& words) {
+  const bool isOfShards = command.name == "ssubscribe";
+  client.followsShards = client.followsShards || isOfShards;
+  const KeyPlaces keys = isOfShards ? KeyPlaces{1, 2, 1} : keyPlacesOf(command, words);
+  return keys.first == keys.end ? "" : redirectionFor(client, node, words[keys.first]);
 }
 
 // False once a transaction has exceeded its limits.
@@ -100,7 +111,9 @@ Plan planFor(Client& client, Node& node, const Words& words, std::string* packed
   const Command* command = findCommand(words[0]);
   if (command != nullptr && command->isForNodes()) command = nullptr;
   if (command != nullptr && command->plan == planPublish) client.hasPublished = true;
-  if (const std::string refusal = refusalOf(client, node, command, words); !refusal.empty()) {
+  std::string refusal = refusalOf(client, node, command, words);
+  if (refusal.empty() && client.isOfCluster) refusal = redirectionOf(client, node, *command, words);
+  if (!refusal.empty()) {
     client.isMultiSpoilt = client.isInMulti;
     if (command != nullptr && command->name == "exec") discardBecause(call, refusal);
     else call.error(refusal);

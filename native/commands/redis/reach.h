@@ -18,6 +18,7 @@ class Reach {
   // Takes a key that the transaction depends on.
   void addWatched(std::string_view key, const Routes& routes);
 
+  bool isEmpty() const { return !slot_ && !crossesSlots_; }
   // Whether the transaction may run in several parts.
   bool mayBeSplit() const { return !decides_ && !(reads_ && writes_); }
   bool isRefused() const { return crossesSlots_ && !mayBeSplit(); }

@@ -6,6 +6,9 @@
 #include "connection_commands.h"
 #include "inspection_commands.h"
 #include "pattern.h"
+#include "planner.h"
+#include "scripts/commands.h"
+#include "set_jobs.h"
 #include "walk_jobs.h"
 
 namespace henge::redis {
@@ -51,11 +54,17 @@ std::string forPeople(uint64_t bytes) {
   return text;
 }
 
-void describeServer(const Node& node, Info* info) {
+uint16_t portOf(const Call& call) {
+  return call.client.isOfCluster ? call.node.settings.clusterPort : call.node.settings.port;
+}
+
+void describeServer(const Call& call, Info* info) {
+  const Node& node = call.node;
   constexpr uint64_t DAY_SECONDS = 86'400;
   info->add("redis_version", REDIS_VERSION);
-  info->add("redis_mode", "standalone");
+  info->add("redis_mode", call.client.mode());
   info->add("arch_bits", 8 * sizeof(void*));
+  info->add("tcp_port", portOf(call));
   for (const auto& [name, value] : node.settings.facts) info->add(name, value);
   uint64_t startedAtMs = 0;
   if (!readCursor(valueOf(node.settings.facts, "started_at_ms"), &startedAtMs)) return;
@@ -94,19 +103,46 @@ void describeStats(const Node& node, const Stats& stats, Info* info) {
   info->add("pubsubshard_channels", counts.shardChannels);
 }
 
-void describeCommand(const Command* command, Results results) {
-  if (command == nullptr || command->isForNodes()) return results.nil();
+bool isOffered(const Command* command, const Client& client) {
+  return command != nullptr && !command->isForNodes() &&
+         (client.isOfCluster || !command->has(CommandFlag::CLUSTER_PORT));
+}
+
+// A cluster client asks COMMAND GETKEYS for the keys of a command with `movablekeys`.
+Words flagsOf(const Command& command, const Client& client) {
+  Words flags;
+  if (isOnChannels(command)) flags.emplace_back("pubsub");
+  else if (command.roles != 0) flags.emplace_back(command.isWrite() ? "write" : "readonly");
+  const bool countsKeys = command.plan == planEval || command.plan == planInterCard;
+  if (client.isOfCluster && countsKeys) flags.emplace_back("movablekeys");
+  return flags;
+}
+
+void describeCommand(const Command* command, const Client& client, Results results) {
+  if (!isOffered(command, client)) return results.nil();
   constexpr size_t EMPTY_LISTS = 4;  // categories, tips, key specifications, subcommands
   results.array(6 + EMPTY_LISTS);
   results.bytes(command->name);
   results.integer(command->arity);
-  results.array(command->roles == 0 && !isOnChannels(*command) ? 0 : 1);
-  if (isOnChannels(*command)) results.status("pubsub");
-  else if (command->roles != 0) results.status(command->isWrite() ? "write" : "readonly");
+  const Words flags = flagsOf(*command, client);
+  results.array(flags.size());
+  for (const std::string_view flag : flags) results.status(flag);
   results.integer(command->keys.first);
   results.integer(command->keys.last);
   results.integer(command->keys.step);
   for (size_t i = 0; i < EMPTY_LISTS; i++) results.array(0);
+}
+
+void giveKeys(Call& call) {
+  if (call.words.size() > 2 * Commits::KEYS_MAX) return call.error(Error::arity("command|getkeys"));
+  const Words words(call.words.begin() + 2, call.words.end());
+  const Command* command = findCommand(words[0]);
+  if (!isOffered(command, call.client)) return call.error("ERR Invalid command specified");
+  if (!command->takes(words.size())) return call.error("ERR Invalid number of arguments specified for command");
+  const auto [first, end, step] = keyPlacesOf(*command, words);
+  if (first == end && command->plan != planEval) return call.error("ERR The command has no key arguments");
+  call.results().array((end - first + step - 1) / step);
+  for (size_t i = first; i < end; i += step) call.results().bytes(words[i]);
 }
 
 }  // namespace
@@ -131,29 +167,30 @@ void planInfo(Call& call) {
   const Node& node = call.node;
   const Stats stats = node.worker.store().memory().stats();
   Info info(call.words);
-  if (info.begin("Server")) describeServer(node, &info);
+  if (info.begin("Server")) describeServer(call, &info);
   if (info.begin("Clients")) describeClients(node, &info);
   if (info.begin("Memory")) describeMemory(node, stats, &info);
   if (info.begin("Persistence")) info.text += "loading:0\r\naof_enabled:0\r\n";
   if (info.begin("Stats")) describeStats(node, stats, &info);
   if (info.begin("Replication")) info.text += "role:master\r\nconnected_slaves:0\r\n";
-  if (info.begin("Cluster")) info.text += "cluster_enabled:0\r\n";
+  if (info.begin("Cluster")) info.add("cluster_enabled", call.client.isOfCluster ? "1" : "0");
   if (info.begin("Keyspace")) planCensus(call, std::move(info.text));
   else call.results().text(info.text);
 }
 
 void planCommand(Call& call) {
   const Words& words = call.words;
+  if (words.size() > 1 && isWord(words[1], "getkeys")) return giveKeys(call);
   Results results = call.results();
   Words names;
   for (const Command& command : commands()) {
-    if (!command.isForNodes()) names.push_back(command.name);
+    if (isOffered(&command, call.client)) names.push_back(command.name);
   }
   if (words.size() == 1 || isWord(words[1], "info")) {
     if (words.size() > 2) names.assign(words.begin() + 2, words.end());
     if (names.size() > Commits::KEYS_MAX) return results.error(Error::arity("command|info"));
     results.array(names.size());
-    for (const std::string_view name : names) describeCommand(findCommand(name), results);
+    for (const std::string_view name : names) describeCommand(findCommand(name), call.client, results);
   } else if (isWord(words[1], "count")) {
     results.count(names.size());
   } else if (isWord(words[1], "docs")) {
@@ -171,6 +208,7 @@ void planConfig(Call& call) {
   if (isWord(words[1], "set")) return setSlowLimit(call);
   Settings::Pairs config = call.node.settings.config;
   const RequestFilters& filters = call.node.worker.store().side().header().requests;
+  config.emplace_back("port", std::to_string(portOf(call)));
   config.emplace_back(SLOW_SETTING, std::to_string(filters.slowMicroseconds()));
   Words askedAs(config.size());  // the first pattern that matches each setting
   for (size_t i = 2; i < std::min(words.size(), Commits::KEYS_MAX); i++) {

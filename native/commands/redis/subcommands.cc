@@ -21,6 +21,8 @@ constexpr Subcommand SUBCOMMANDS[] = {
     {"pubsub", "help", 2},   {"pubsub", "shardnumsub", -2},
     {"memory", "usage", -3}, {"slowlog", "get", -2},   {"slowlog", "len", 2},     {"slowlog", "reset", 2},
     {"script", "load", 3},   {"script", "exists", -3}, {"script", "flush", -2},   {"script", "kill", 2},
+    {"cluster", "slots", 2}, {"cluster", "shards", 2}, {"cluster", "nodes", 2},   {"cluster", "info", 2},
+    {"cluster", "myid", 2},  {"cluster", "keyslot", 3}, {"command", "getkeys", -3},
 };
 
 std::string unknownSubcommand(std::string_view command, std::string_view name) {
@@ -29,6 +31,8 @@ std::string unknownSubcommand(std::string_view command, std::string_view name) {
   if (command == "memory") return "ERR Henge offers only MEMORY USAGE: use `henge usage`";
   if (command == "slowlog") return "ERR unknown subcommand '" + shown(name) + "'. Try SLOWLOG GET, LEN or RESET.";
   if (command == "script") return "ERR unknown subcommand '" + shown(name) + "'. Try SCRIPT LOAD, EXISTS or FLUSH.";
+  if (command == "cluster")
+    return "ERR unknown subcommand '" + shown(name) + "'. Try CLUSTER SLOTS, SHARDS, NODES, INFO, MYID or KEYSLOT.";
   const bool isOfClient = command == "client";
   if (isOfClient && (isWord(name, "tracking") || isWord(name, "caching")))
     return "ERR Henge does not offer client tracking: 'client'";
@@ -47,7 +51,7 @@ bool comparesDigest(const Command& command, const Words& words) {
 
 }  // namespace
 
-std::string refusalOfSubcommand(const Command& command, const Words& words) {
+std::string refusalOfSubcommand(const Command& command, const Words& words, bool isOfCluster) {
   if (comparesDigest(command, words)) return "ERR Henge does not offer digests: '" + std::string(command.name) + "'";
   if (command.keys.first != 0 || words.size() < 2) return {};
   if (command.name == "config" && words.size() == 4 && isWord(words[1], "set") && isWord(words[2], SLOW_SETTING))
@@ -56,7 +60,7 @@ std::string refusalOfSubcommand(const Command& command, const Words& words) {
   for (const Subcommand& one : SUBCOMMANDS) {
     if (one.command != command.name) continue;
     hasSubcommands = true;
-    if (!isWord(words[1], one.name)) continue;
+    if (!isWord(words[1], one.name) || (one.name == "getkeys" && !isOfCluster)) continue;
     Command asCommand;
     asCommand.arity = one.arity;
     return asCommand.takes(words.size()) ? "" : Error::arity(std::string(one.command) + "|" + std::string(one.name));

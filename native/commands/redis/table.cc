@@ -4,6 +4,7 @@
 #include <unordered_map>
 
 #include "channel_commands.h"
+#include "cluster_commands.h"
 #include "collections/scan.h"
 #include "connection_commands.h"
 #include "copy_job.h"
@@ -220,6 +221,12 @@ constexpr Command COMMANDS[] = {
     {"config", -2, 0, NO_KEY, 0, nullptr, planConfig},
     {"memory", -2, R, NO_KEY, 0, nullptr, planMemory},
     {"slowlog", -2, 0, NO_KEY, 0, nullptr, planSlowLog},
+
+    // cluster port
+    {"cluster", -2, 0, NO_KEY, CLUSTER_PORT, nullptr, planCluster},
+    {"readonly", 1, 0, NO_KEY, CLUSTER_PORT, nullptr, planClusterMode},
+    {"readwrite", 1, 0, NO_KEY, CLUSTER_PORT, nullptr, planClusterMode},
+    {"asking", 1, 0, NO_KEY, CLUSTER_PORT, nullptr, planClusterMode},
 
     // between nodes
     {".size", 2, R, ONE, LOOKS, sizeKey},

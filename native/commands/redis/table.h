@@ -36,6 +36,7 @@ enum : uint32_t {
   ADDS_FIELDS = 1 << 19,       // what a write adds, unless it is a value (write_order.h)
   ADDS_MEMBERS = 1 << 20,
   ADDS_NOTHING = 1 << 21,
+  CLUSTER_PORT = 1 << 22,  // only that port offers it
 };
 }  // namespace CommandFlag
 

@@ -207,7 +207,7 @@ std::optional<Status> TaskRunner::runTask(uint16_t slot, std::string_view comman
   std::string_view rest = commands;
   if (!takeWords(&rest, &words_)) return refuse(INVALID_TASK);
   budget_.spendRequest(0);
-  if (words_[0] == ".scan") {
+  if (words_[0] == ".scan" || words_[0] == ".held") {
     asker_.timed = Timed::SCAN;
     const Status status = scanStep(worker_, words_, Results(outcomes_));
     budget_.spendStep();

@@ -36,7 +36,6 @@ constexpr UnsupportedGroup UNSUPPORTED_GROUPS[] = {
      " replconf json.* ft.* ts.* bf.* cf.* cms.* topk.* tdigest.* cl.* "},
     {Unsupported::PROBE, "this command", " module latency debug lolwut "},
     {Unsupported::PROBE, "", " sentinel "},
-    {Unsupported::FOR_CLUSTERS, "", " cluster readonly readwrite asking "},
 };
 constexpr const char* WITH_ARGUMENTS = ", with args beginning with: ";
 
@@ -61,7 +60,6 @@ std::optional<Unsupported> findUnsupported(std::string_view word) {
 
 std::string unknownCommand(const Words& words) {
   const std::optional<Unsupported> known = findUnsupported(words[0]);
-  if (known && known->kind == Unsupported::FOR_CLUSTERS) return "ERR This instance has cluster support disabled";
   if (known && !known->feature.empty())
     return "ERR Henge does not offer " + std::string(known->feature) + ": '" + std::string(known->name) + "'";
   constexpr size_t ARGUMENTS_BYTES_MAX = 128;

@@ -9,7 +9,7 @@ namespace henge::redis {
 
 struct Unsupported {
   // Clients and exporters send a PROBE to find out what a server can do.
-  enum Kind : uint8_t { FOR_APPS, PROBE, FOR_CLUSTERS };
+  enum Kind : uint8_t { FOR_APPS, PROBE };
 
   Kind kind;
   std::string_view feature;  // empty: its error is that of an unknown command

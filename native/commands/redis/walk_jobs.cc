@@ -6,6 +6,7 @@
 #include "cluster_scan.h"
 #include "databases.h"
 #include "scan_options.h"
+#include "slot_flush.h"
 #include "walk_steps.h"
 
 namespace henge::redis {
@@ -253,7 +254,9 @@ void planFlush(Call& call) {
   if (rights != nullptr && !rights->coverKey("")) return call.error(Error::NO_PERMISSION);
   const bool hasMode = words.size() == 2 && (isWord(words[1], "sync") || isWord(words[1], "async"));
   if (words.size() > 1 && !hasMode) return call.error(Error::SYNTAX);
-  call.plan.job = std::make_unique<Flush>(call.node.routes, isWord(words[0], "flushall") ? -1 : call.client.database);
+  const int database = isWord(words[0], "flushall") ? -1 : call.client.database;
+  call.plan.job = std::make_unique<Flush>(call.node.routes, database);
+  if (call.client.isOfCluster) call.plan.job = flushOwnSlots(call.node, database, std::move(call.plan.job));
 }
 
 }  // namespace henge::redis

@@ -1,4 +1,5 @@
 // The commands that walk over the whole cluster: SCAN, KEYS, DBSIZE, RANDOMKEY, FLUSHDB, and INFO's count of keys.
+// On the cluster port they cover the slots that this node owns (slot_map.h).
 #pragma once
 
 #include "call.h"

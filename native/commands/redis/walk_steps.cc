@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "../../store/machine_time.h"
+#include "../../store/slot_bits.h"
 #include "../../store/visit.h"
 #include "../rights.h"
 #include "databases.h"
@@ -34,7 +35,8 @@ constexpr size_t FIRST_PREFIX = 7;
 
 class Scan {
  public:
-  Scan(Worker& worker, const Words& words) : store_(worker.store()), view_(worker.view()), words_(words) {}
+  Scan(Worker& worker, const Words& words)
+      : store_(worker.store()), view_(worker.view()), words_(words), listsHeld_(words[0] == ".held") {}
 
   bool read() {
     if (words_.size() < FIRST_PREFIX || words_[5].size() > PATTERN_BYTES_MAX) return false;
@@ -72,7 +74,8 @@ class Scan {
     uint32_t mask = 0;
     for (uint32_t slot = first; slot < end; slot++) {
       const bool isLeft = (view_.slots[slot].flags & (SlotFlag::GIVEN | SlotFlag::DEPOSED)) != 0;
-      if (store_.leads(static_cast<uint16_t>(slot)) && !isLeft) mask |= 1U << slot % view_.geometry.slotsPerSegment;
+      const bool isLedHere = store_.leads(static_cast<uint16_t>(slot)) && !isLeft;
+      if (listsHeld_ ? hasSlot(words_[6], slot) : isLedHere) mask |= 1U << slot % view_.geometry.slotsPerSegment;
     }
     return mask;
   }
@@ -146,21 +149,25 @@ class Scan {
   void add(const Entry& entry, uint16_t slot, uint64_t rank) {
     const Record record(view_, entry.offset());
     leftNs_ -= RECORD_NS + record.keyBytes();
-    if (record.kind() != RecordKind::ITEM || store_.isGone(record) || store_.isHidden(record, slot)) return;
-    char head[TYPE_BYTES];
-    const auto headBytes = static_cast<uint32_t>(std::min<size_t>(record.valueBytes(), sizeof head));
-    record.copy(record.keyBytes(), headBytes, head);
-    Digits digits;
-    const uint64_t machineMs = freshnessClockMs(store_.view(), record.encoding());
-    const Type type = visibleOf(record.encoding(), {head, headBytes}, machineMs, &digits).type;
-    if (type == Type::NONE || (!words_[6].empty() && words_[6] != nameOf(type))) return;
+    if (record.kind() != RecordKind::ITEM || store_.isGone(record)) return;
+    if (!listsHeld_ && (store_.isHidden(record, slot) || !hasWantedType(record))) return;
     stored_.resize(record.keyBytes());
     record.copy(0, record.keyBytes(), stored_.data());
     const int database = databaseOf(stored_);
     std::string_view key;
     if ((database_ >= 0 && database != database_) || !visibleKey(stored_, &key)) return;
     leftNs_ -= static_cast<int64_t>(pattern_->costNs(key.size()));
-    found_.push_back({std::string(key), rank, slot, database, record.expiresAt() != 0});
+    found_.push_back({listsHeld_ ? stored_ : std::string(key), rank, slot, database, record.expiresAt() != 0});
+  }
+
+  bool hasWantedType(const Record& record) const {
+    char head[TYPE_BYTES];
+    const auto headBytes = static_cast<uint32_t>(std::min<size_t>(record.valueBytes(), sizeof head));
+    record.copy(record.keyBytes(), headBytes, head);
+    Digits digits;
+    const uint64_t machineMs = freshnessClockMs(store_.view(), record.encoding());
+    const Type type = visibleOf(record.encoding(), {head, headBytes}, machineMs, &digits).type;
+    return type != Type::NONE && (words_[6].empty() || words_[6] == nameOf(type));
   }
 
   template <typename IsDropped>
@@ -173,6 +180,7 @@ class Scan {
   Store& store_;
   const View& view_;
   const Words& words_;
+  const bool listsHeld_;
   uint64_t from_ = 0;
   uint64_t count_ = 0;
   int64_t database_ = 0;

@@ -1,6 +1,7 @@
 // A node's steps of the walks over the whole cluster (walk_jobs.h).
 //
 //   .scan POSITION COUNT DATABASE FORM PATTERN TYPE PREFIX...   the keys of the slots that this node leads
+//   .held POSITION COUNT DATABASE keys * SLOTS ""               all that it has of these slots, by the stored keys
 //   .clear DATABASE CURSOR HORIZON                              a step of a clear; gives cursor, horizon and a count
 //
 // DATABASE -1 stands for all. A scan goes through the slots in their order, so its position is valid on every node:

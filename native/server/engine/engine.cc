@@ -92,7 +92,7 @@ int32_t Engine::accept(Speaks speaks) {
   }
   counts_.accepted++;
   connection.party = Connection::Party::STRANGER;
-  if (speaks == Speaks::REDIS) session_.redis().open(connection);
+  if (isRedis(speaks)) session_.redis().open(connection, speaks == Speaks::REDIS_CLUSTER);
   // Redis clients need not greet.
   const bool mustGreet = speaks == Speaks::HENGE || !connection.redis->client.isAuthenticated;
   if (mustGreet) connection.endsAtTick = tick_ + HELLO_TICKS_MAX;

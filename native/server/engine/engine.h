@@ -67,6 +67,7 @@ struct ConnectionCounts {
   uint64_t delivered = 0;
   uint64_t messageGaps = 0;
   uint64_t redisCommands = 0;
+  uint64_t redisRedirects = 0;
   uint64_t redisDegradedReads = 0;
   redis::WriteCounts redisWrites;
   uint64_t forwarded = 0;     // requests and tasks sent to other nodes

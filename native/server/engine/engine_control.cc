@@ -153,6 +153,7 @@ ConnectionCounts Engine::counts() const {
   counts.messageGaps = channels.subscribers().gaps();
   counts.redisClients = session_.redis().node().clients;
   counts.redisCommands = session_.redis().node().commands;
+  counts.redisRedirects = session_.redis().node().redirects;
   counts.redisDegradedReads = session_.redis().degradedReads();
   counts.redisWrites = session_.redis().writeCounts();
   counts.forwarded = session_.forwarder().sent();

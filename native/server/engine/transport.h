@@ -8,7 +8,8 @@
 namespace henge {
 
 // The protocol of a listening socket, and of its connections. FEED: another worker of this node has opened it.
-enum class Speaks : uint8_t { HENGE, REDIS, FEED };
+enum class Speaks : uint8_t { HENGE, REDIS, FEED, REDIS_CLUSTER };
+inline bool isRedis(Speaks speaks) { return speaks == Speaks::REDIS || speaks == Speaks::REDIS_CLUSTER; }
 
 // The receiver of bytes from sockets: an engine, or the layer that decrypts them first (encryption.h). The caller holds
 // the engine's lock.

@@ -99,7 +99,7 @@ int ConnectionSharing::take(Speaks* speaks) const {
     if (descriptor < 0 && isCut && sender.uid == geteuid()) return LOST;
     if (descriptor < 0) continue;  // a message of wake(), which has done its work
     const auto named = static_cast<Speaks>(letter.byte);
-    *speaks = named == Speaks::REDIS || named == Speaks::FEED ? named : Speaks::HENGE;
+    *speaks = isRedis(named) || named == Speaks::FEED ? named : Speaks::HENGE;
     if (sender.uid == geteuid()) return descriptor;
     ::close(descriptor);
   }

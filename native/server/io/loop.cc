@@ -321,7 +321,7 @@ void Loop::takePassed() {
 
 void Loop::serve(int descriptor, Speaks speaks) {
   const bool isInReserve = reserve_.has(descriptor);
-  if (isInReserve && speaks == Speaks::REDIS) return refuseRedis(descriptor);
+  if (isInReserve && isRedis(speaks)) return refuseRedis(descriptor);
   if (isInReserve) arrivals_++;
   const EngineGuard guard(engine_, lock_);
   std::unique_ptr<TlsStream> stream;

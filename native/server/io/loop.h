@@ -58,6 +58,7 @@ class Loop {
   // The caller of these holds the lock. listen() and adopt() take the descriptor over.
   void listen(int descriptor) { listenFor(descriptor, Speaks::HENGE); }
   void listenRedis(int descriptor) { listenFor(descriptor, Speaks::REDIS); }
+  void listenRedisCluster(int descriptor) { listenFor(descriptor, Speaks::REDIS_CLUSTER); }
   void stopListening();
   // Serves a connection of the engine by this socket. `stream`, if any, encrypts it.
   void adopt(int32_t connection, int descriptor, std::unique_ptr<TlsStream> stream);

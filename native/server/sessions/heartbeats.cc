@@ -224,6 +224,7 @@ void Heartbeats::noteResponse(Outbound& link, const Heartbeat& response, const S
   link.clock.measure(response, ours, roundTripNs);
   link.grantClock.noteResponse(sent.atGrantMs);
   noteReady(last.node, response.epoch);
+  routes_.setEpoch(last.node, response.epoch);
   // A node of 0.7.0 pushes no grants, and promises nothing. Its response shows that it has not deposed this one yet.
   if (response.grantMs == 0 && response.epoch <= ours.epoch)
     worker_.grants().take(last.node, sent.atGrantMs + Grants::MS_MIN + 2 * roundTripNs / NANOSECONDS_PER_MS);

@@ -28,6 +28,7 @@
 #include <string>
 #include <vector>
 
+#include "../../commands/routes.h"
 #include "../connections/outboxes.h"
 #include "../connections/time_slice.h"
 #include "grant_clock.h"
@@ -79,8 +80,8 @@ struct LinkReading {
 
 class Heartbeats {
  public:
-  Heartbeats(Executor& executor, Outboxes& outboxes, const Clock& clock)
-      : worker_(executor.worker()), leader_(executor.leader()), outboxes_(outboxes), clock_(clock) {}
+  Heartbeats(Executor& executor, Routes& routes, Outboxes& outboxes, const Clock& clock)
+      : worker_(executor.worker()), leader_(executor.leader()), routes_(routes), outboxes_(outboxes), clock_(clock) {}
 
   // ---- for JavaScript ----
 
@@ -164,6 +165,7 @@ class Heartbeats {
 
   Worker& worker_;
   Leader& leader_;
+  Routes& routes_;
   Outboxes& outboxes_;
   const Clock& clock_;
   std::optional<uint64_t> incarnation_;

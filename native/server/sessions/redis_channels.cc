@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "../../commands/redis/cluster_commands.h"
 #include "../../commands/redis/values.h"
 #include "../../protocol/resp/encoder.h"
 #include "redis_channel_job.h"
@@ -9,6 +10,9 @@
 namespace henge {
 
 namespace {
+
+// Subscriptions of one client that end in a tick, which takes about a millisecond.
+constexpr size_t MOVED_MAX = 1'000;
 
 // A number comes as its digits, as from GET. A value that GET would refuse comes as it was sent: a push has no error.
 std::string_view payloadOf(const Message& message, redis::Digits* digits) {
@@ -50,6 +54,47 @@ bool RedisChannels::areCovered(const Connection& client) const {
 
 void RedisChannels::dismiss(Connection& client) {
   if (std::exchange(client.redis->client.subscriptions, 0) > 0) channels_.unsubscribeAll(client);
+}
+
+void RedisChannels::followSlots() {
+  if (channels_.topics().of(TopicKind::SHARD).size() == 0 || node_.slotMap.members().empty()) return;
+  if (node_.slotMap.takeChange()) {
+    unreviewed_.clear();
+    for (const Connection& one : connections_) {
+      if (one.redis != nullptr && one.redis->client.followsShards) unreviewed_.push_back(one.number);
+    }
+  }
+  const auto isDone = [this](int32_t number) {
+    Connection* client = connections_.find(number);
+    return client == nullptr || client->redis == nullptr || (client->redis->isIdle() && endMoved(*client));
+  };
+  unreviewed_.erase(std::remove_if(unreviewed_.begin(), unreviewed_.end(), isDone), unreviewed_.end());
+}
+
+// False: there may be more.
+bool RedisChannels::endMoved(Connection& client) {
+  redis::Client& state = client.redis->client;
+  const Subscriber* subscriber = channels_.subscriberOf(client);
+  if (subscriber == nullptr || state.isClosing) return true;
+  std::vector<std::string> moved;
+  for (const Topic* topic : subscriber->topics) {
+    const bool hasMoved = topic->kind == TopicKind::SHARD && redis::targetOf(state, node_, topic->name) != nullptr;
+    if (hasMoved) moved.push_back(topic->name);
+    if (moved.size() == MOVED_MAX) break;
+  }
+  std::string pushes;
+  redis::Results push(&pushes);
+  for (const std::string& name : moved) {
+    channels_.unsubscribe(client, TopicKind::SHARD, name);
+    state.subscriptions--;
+    push.push(3);
+    push.bytes("sunsubscribe");
+    push.bytes(name);
+    push.count(--state.shardChannels);
+  }
+  for (std::string_view rest = pushes; !rest.empty();)
+    resp::appendParts(outboxes_.of(client.number), &rest, pushes.size(), state.version);
+  return moved.size() < MOVED_MAX;
 }
 
 std::unique_ptr<redis::ChannelJob> RedisChannels::jobFor(redis::Client& client, std::string commands) {

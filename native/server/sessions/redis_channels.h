@@ -33,6 +33,9 @@ class RedisChannels final : public redis::Broker, public Audience {
   bool areCovered(const Connection& client) const;
   // Ends all subscriptions of a client that is about to be closed.
   void dismiss(Connection& client);
+  // Ends the cluster port's subscriptions of shard channels whose slots have moved, as Redis does. Their clients then
+  // subscribe at the new owner, and would otherwise get each message twice.
+  void followSlots();
 
   std::unique_ptr<redis::ChannelJob> jobFor(redis::Client& client, std::string commands) override;
   Counts counts() const override;
@@ -53,6 +56,7 @@ class RedisChannels final : public redis::Broker, public Audience {
   };
 
   std::string_view encode(const Delivery& delivery, uint8_t version);
+  bool endMoved(Connection& client);
 
   Channels& channels_;
   TimeSlice& slice_;
@@ -60,6 +64,7 @@ class RedisChannels final : public redis::Broker, public Audience {
   Outboxes& outboxes_;
   redis::Node& node_;
   std::array<Encoded, 2> encoded_;  // the last message in RESP2, and in RESP3
+  std::vector<int32_t> unreviewed_;  // connections whose shard channels may have moved
 };
 
 // Whether a user may see this topic. nullptr: everything is allowed.

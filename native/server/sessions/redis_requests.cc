@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "../../commands/redis/channel_commands.h"
+#include "../../commands/redis/cluster_commands.h"
 #include "../../commands/redis/connection_commands.h"
 #include "../../commands/redis/databases.h"
 #include "../../commands/redis/direct.h"
@@ -71,10 +72,11 @@ void RedisRequests::enableScripts(uint32_t limitMs) {
   parts_.runner.useScripts(node_.scripts);
 }
 
-void RedisRequests::open(Connection& connection) {
+void RedisRequests::open(Connection& connection, bool isOfCluster) {
   connection.state = Connection::State::OPEN;
   connection.redis = std::make_unique<RedisState>(parts_.routes, slice_.budget, writeCounts_);
   connection.redis->client.id = ++node_.opened * WORKER_INDEXES_MAX + worker_.store().workerIndex();
+  connection.redis->client.isOfCluster = isOfCluster;
   connection.redis->client.isAuthenticated = !node_.settings.needsUser;
 }
 
@@ -237,8 +239,9 @@ size_t RedisRequests::take(RedisState& conversation, std::string_view bytes) {
   size_t done = operations > 0 && mayBypass ? runLeading(operations, client.version) : 0;
   for (; done < count && conversation.accepts() && slice_.hasRoom(); done++) {
     slice_.budget.spendRequest(commands_[done].end - (done == 0 ? 0 : commands_[done - 1].end));
-    if (done < operations) planOperation(conversation, done);
-    else plan(conversation, commands_[done].words);
+    const redis::Words& words = commands_[done].words;
+    if (done < operations && redis::targetOf(client, node_, words[1]) == nullptr) planOperation(conversation, done);
+    else plan(conversation, words);
   }
   node_.commands += done;
   slice_.connection->requests += done;

@@ -6,7 +6,7 @@
 // The first way is taken while the connection waits for nothing, in batches of sixteen like Henge's own requests. A
 // write that waits for replicas takes the second. When outcomes arrive, the connection is resumed, and its next time
 // slice writes the replies. redis_channels.h has the way of messages, and degraded_reads.h that of reads whose leader
-// has failed.
+// has failed. A client of the cluster port may get MOVED in place of the second way (commands/redis/slot_map.h).
 #pragma once
 
 #include <array>
@@ -48,7 +48,7 @@ class RedisRequests final : private redis::Carrier {
 
   void enableScripts(uint32_t limitMs);
 
-  void open(Connection& connection);
+  void open(Connection& connection, bool isOfCluster);
   void close(Connection& connection);
   // Runs the complete commands at the beginning of `bytes` while the time slice may go on; returns their length.
   size_t run(std::string_view bytes);
@@ -68,6 +68,7 @@ class RedisRequests final : private redis::Carrier {
   // When a connection has tasks to repeat; Pipeline::NEVER_MS: none has.
   uint64_t dueMs() const { return timers_.empty() ? redis::Pipeline::NEVER_MS : timers_.begin()->first; }
   void resumeDue(uint64_t nowMs);
+  void tick() { channels_.followSlots(); }
 
  private:
   struct Command {

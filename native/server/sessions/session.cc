@@ -177,6 +177,7 @@ void Session::tick() {
   executor_.notes().tick();
   runner_.tick();
   watchers_.tick();
+  redis_.tick();
   outboxes_.trim();
   forwarder_.tick(slice_.nowMs);
   for (const int32_t number : forwarder_.silent(slice_.nowMs)) {

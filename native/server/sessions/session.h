@@ -175,7 +175,7 @@ class Session {
                         [this](auto&&... batch) -> bool { return redis_.recall(batch...); }}};
   Channels channels_{connections_, outboxes_, worker_, slice_.budget, slice_.clock};
   HengeChannels hengeChannels_{slice_, channels_, outboxes_, worker_.view()};
-  Heartbeats heartbeats_{executor_, outboxes_, slice_.clock};
+  Heartbeats heartbeats_{executor_, routes_, outboxes_, slice_.clock};
   BackPressure backPressure_{connections_, executor_.leader()};
   HengeRequests henge_{{slice_, executor_, control_, watchers_, keySample_, routes_, forwarder_, runner_, outboxes_,
                         hengeChannels_, heartbeats_, logger_, backPressure_}};

@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import { DevCluster } from '../../daemon/index.js';
 import { Failure, Interruption, print } from '../command.js';
 import { table } from '../terminal.js';
-import { DATA_PORT, type DevOptions, REDIS_PORT } from './options.js';
+import { DATA_PORT, type DevOptions, REDIS_CLUSTER_PORT, REDIS_PORT } from './options.js';
 
 export async function runCluster(options: DevOptions): Promise<void> {
   const { nodes, basePort, baseHttpPort, dir, memory, workers, insecure } = options;
@@ -15,17 +15,19 @@ export async function runCluster(options: DevOptions): Promise<void> {
     insecure,
     // A second cluster on this machine leaves the usual ports to the first.
     baseRedisPort: options.baseRedisPort ?? (basePort === DATA_PORT ? REDIS_PORT : undefined),
+    baseRedisClusterPort: options.baseRedisClusterPort ?? (basePort === DATA_PORT ? REDIS_CLUSTER_PORT : undefined),
     ...(dir !== undefined && { folder: resolve(dir) }),
     serveArguments: [`--memory=${memory}`, `--workers=${workers}`],
   }).catch((error: Error) => {
     throw new Failure(withOwnOptions(error.message));
   });
-  const columns = [{ title: 'node' }, { title: 'data' }, { title: 'dashboard' }, { title: 'Redis clients' }];
-  const rows = cluster.nodes.map(({ name, address, http, redisPort }) => [
+  const columns = ['node', 'data', 'dashboard', 'Redis clients', 'Redis Cluster clients'].map((title) => ({ title }));
+  const rows = cluster.nodes.map(({ name, address, http, redisPort, redisClusterPort }) => [
     name,
     address,
     `http://${http}/`,
     `redis://127.0.0.1:${redisPort}`,
+    `127.0.0.1:${redisClusterPort}`,
   ]);
   for (const line of table(columns, rows)) print(line);
   if (insecure) print('\nAnybody who reaches these ports can read and change all data.');
@@ -41,4 +43,5 @@ const withOwnOptions = (sentence: string): string =>
   sentence
     .replace(/--listen(?!-)/, '--base-port')
     .replace(/--http(?!-)/, '--base-http-port')
-    .replace(/--redis(?!-)/, '--base-redis-port');
+    .replace(/--redis(?!-)/, '--base-redis-port')
+    .replace(/--redis-cluster(?!-)/, '--base-redis-cluster-port');

@@ -13,8 +13,10 @@ export const OFFERED_NAMES = `
   eval eval_ro evalsha evalsha_ro script
   multi exec discard watch unwatch
   ping echo quit reset select hello auth client acl time role info command config memory slowlog
+  cluster readonly readwrite asking
   client|id client|getname client|setname client|setinfo client|info client|list client|no-evict client|no-touch
   command|count command|info command|list command|docs config|get acl|whoami pubsub|channels pubsub|numsub
   pubsub|numpat pubsub|shardchannels pubsub|help pubsub|shardnumsub memory|usage slowlog|get slowlog|len slowlog|reset
-  script|load script|exists script|flush script|kill
+  script|load script|exists script|flush script|kill cluster|slots cluster|shards cluster|nodes cluster|info
+  cluster|myid cluster|keyslot command|getkeys
 `;

@@ -11,6 +11,7 @@ import { z } from 'zod';
 import { makeFolder, replaceFile } from '../../system/files.js';
 import { bootId, ProcessMark, processMark } from '../../system/processes.js';
 import { type Config, ConfigError } from '../config/config.js';
+import type { Ports } from '../config/ports.js';
 import { parseRegistryLocation } from '../config/registry-location.js';
 
 const PidRecord = z.object({
@@ -20,6 +21,7 @@ const PidRecord = z.object({
   /** The data port, as it was bound. */
   port: z.int(),
   redisPort: z.int().optional(),
+  redisClusterPort: z.int().optional(),
   /** The settings that the memory was made for. A daemon with other settings cannot use it. */
   memory: z.int(),
   maxValue: z.int(),
@@ -33,7 +35,7 @@ export type PidRecord = Readonly<z.infer<typeof PidRecord>>;
 
 export function pidRecordOf(
   { memory, maxValue, rf, arena }: Config,
-  node: Pick<PidRecord, 'cluster' | 'incarnation' | 'port' | 'redisPort'> & { readonly workers: readonly number[] },
+  node: Pick<PidRecord, 'cluster' | 'incarnation' | keyof Ports> & { readonly workers: readonly number[] },
 ): PidRecord {
   const primary = processMark(process.pid);
   if (primary === undefined) throw new Error('/proc does not show this process');

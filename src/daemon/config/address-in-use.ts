@@ -2,7 +2,7 @@
 import { statSync, unlinkSync } from 'node:fs';
 import { connect, createServer, type ListenOptions } from 'node:net';
 import type { HostPort } from '../../formats/addresses.js';
-import { type Config, ConfigError } from './config.js';
+import { type Config, ConfigError, flagOf, type Listener } from './config.js';
 import type { Ports } from './ports.js';
 
 /**
@@ -11,10 +11,10 @@ import type { Ports } from './ports.js';
  * @param own the ports of this node's orphaned workers, which the new workers are to share
  */
 export async function refuseAddressInUse(config: Config, own: Ports | undefined): Promise<void> {
-  for (const option of ['listen', 'redis'] as const) {
+  const ownPorts = { listen: own?.port, redis: own?.redisPort, redisCluster: own?.redisClusterPort };
+  for (const option of ['listen', 'redis', 'redisCluster'] as const) {
     const address = config[option];
-    const ownPort = option === 'listen' ? own?.port : own?.redisPort;
-    if (address === undefined || address.port === 0 || address.port === ownPort) continue;
+    if (address === undefined || address.port === 0 || address.port === ownPorts[option]) continue;
     await tryToListen({ ...address, exclusive: true }).catch((error) => {
       throw explained(error, option);
     });
@@ -46,9 +46,9 @@ function tryToListen(address: ListenOptions): Promise<void> {
 }
 
 /** The system's message for a port that is in use names no option. */
-export function explained(error: NodeJS.ErrnoException, option: 'listen' | 'http' | 'redis'): Error {
+export function explained(error: NodeJS.ErrnoException, option: Listener): Error {
   if (error.code !== 'EADDRINUSE') return error;
-  return new Error(`another process uses this port; choose another one with --${option} (${error.message})`);
+  return new Error(`another process uses this port; choose another one with ${flagOf(option)} (${error.message})`);
 }
 
 function isServed(path: string): Promise<boolean> {

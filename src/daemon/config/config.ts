@@ -12,7 +12,7 @@ import { z } from 'zod';
 import { variableValue } from '../../client/environment.js';
 import { NodeName } from '../../cluster/index.js';
 import { SILENT_MS_MIN } from '../../cluster/worker/silent-peers.js';
-import { formatHostPort, isLoopback, isWildcard, parseHostPort } from '../../formats/addresses.js';
+import { formatHostPort, type HostPort, isLoopback, isWildcard, parseHostPort } from '../../formats/addresses.js';
 import { visibleJson } from '../../formats/printable.js';
 import { isOneEditApart, suggestionFor } from '../../formats/spelling.js';
 import { parseDuration, parseSize, sizeAdvice, ungrouped, unitAdvice } from '../../formats/units.js';
@@ -102,6 +102,7 @@ const schema = z.object({
   http: hostPort.prefault('127.0.0.1:7480'),
   advertiseHttp: hostPort.optional(),
   redis: hostPort.optional(),
+  redisCluster: hostPort.optional(),
   redisAck: z.enum(ACK_LEVELS, 'must be one, quorum or all').prefault('one'),
   scripts: yesNo.optional(),
   scriptTimeout: duration
@@ -189,6 +190,7 @@ const HELP: Readonly<Record<Spelling, string>> = {
   http: 'HOST:PORT  health, metrics, dashboard, cache over HTTP (default: 127.0.0.1:7480)',
   advertiseHttp: 'HOST:PORT  address of the HTTP port for other machines (default: as for --advertise)',
   redis: 'HOST:PORT  also serve Redis clients on this port, with the keys of the whole cluster (default: off)',
+  redisCluster: 'HOST:PORT  also serve clients that are set up for Redis Cluster on this port (default: off)',
   redisAck:
     'one|quorum|all  copies that must have a write before a Redis client gets its reply; ' +
     'one: the in-sync copies, however few are left (default: one)',
@@ -271,6 +273,12 @@ export interface LoadedConfig {
 }
 
 const kebab = (name: string): string => name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+/** The options that open a TCP port. */
+export type Listener = 'listen' | 'http' | 'redis' | 'redisCluster';
+
+export const servesRedis = ({ redis, redisCluster }: Pick<Config, 'redis' | 'redisCluster'>): boolean =>
+  redis !== undefined || redisCluster !== undefined;
+
 export const flagOf = (name: Spelling): string => `--${kebab(name)}`;
 export const variableOf = (name: Spelling): string => `HENGE_${kebab(name).replaceAll('-', '_').toUpperCase()}`;
 
@@ -310,7 +318,8 @@ export function loadConfig({ flags, environment }: ConfigInput): LoadedConfig {
     });
     throw new ConfigError(mistakes.join('\n'));
   }
-  const { memory, maxValue, registry, redis, tlsClientAuth } = parsed.data;
+  const { memory, maxValue, registry, tlsClientAuth } = parsed.data;
+  const redis = servesRedis(parsed.data);
   const redisMaxValue = Math.min(REDIS_VALUE_BYTES_DEFAULT, largestValueIn(memory));
   const usualMaxValue = Math.min(Limit.VALUE_BYTES_DEFAULT, largestValueIn(memory));
   // Files that --print-config of older releases wrote state the default.
@@ -327,9 +336,13 @@ export function loadConfig({ flags, environment }: ConfigInput): LoadedConfig {
   checkNames(environment);
   checkTogether(config);
   if (isInContainer(environment) && !chosen.has('listen')) warnings.push(UNREACHABLE_CONTAINER);
-  const reach = (option: 'listen' | 'http', told: 'advertise' | 'advertiseHttp') =>
-    config[told] ? config[option] : reachable(config[option], config.insecure, warnAbout(flagOf(option)));
-  const listeners = { listen: reach('listen', 'advertise'), http: reach('http', 'advertiseHttp') };
+  const reach = (option: Listener, address: HostPort, told: HostPort | undefined) =>
+    told ? address : reachable(address, config.insecure, warnAbout(flagOf(option)));
+  const listeners = {
+    listen: reach('listen', config.listen, config.advertise),
+    http: reach('http', config.http, config.advertiseHttp),
+    ...(config.redisCluster && { redisCluster: reach('redisCluster', config.redisCluster, config.advertise) }),
+  };
   const sources = OPTIONS.map(({ option }) => [option, chosen.get(option)?.source ?? 'default']);
   return { config: { ...config, ...listeners }, sources: Object.fromEntries(sources), file, warnings };
 }
@@ -434,17 +447,28 @@ function checkTogether(config: Config): void {
   }
   checkRegistry(config);
   checkTls(config);
-  // Workers bind both with SO_REUSEPORT, so the system would not refuse it.
-  if (config.redis?.port === config.listen.port && config.listen.port !== 0) {
-    throw new ConfigError(`--redis and --listen both have the port ${config.listen.port}; give each its own`);
-  }
-  for (const option of ['listen', 'http', 'redis'] as const) checkGuarded(config, option);
+  checkDistinctPorts(config);
+  for (const option of ['listen', 'http', 'redis', 'redisCluster'] as const) checkGuarded(config, option);
   checkAdvertised(config, 'listen', 'advertise');
   checkAdvertised(config, 'http', 'advertiseHttp');
+  checkAdvertised(config, 'redisCluster', 'advertise');
+}
+
+/** Workers bind these ports with SO_REUSEPORT, so the system would not refuse two equal ones. */
+function checkDistinctPorts(config: Config): void {
+  const taken = new Map<number, Listener>();
+  for (const option of ['listen', 'redis', 'redisCluster'] as const) {
+    const port = config[option]?.port ?? 0;
+    const other = taken.get(port);
+    if (port !== 0 && other !== undefined) {
+      throw new ConfigError(`${flagOf(option)} and ${flagOf(other)} both have the port ${port}; give each its own`);
+    }
+    taken.set(port, option);
+  }
 }
 
 /** Refuses a port that untrusted callers could use without authentication. */
-function checkGuarded(config: Config, option: 'listen' | 'http' | 'redis'): void {
+function checkGuarded(config: Config, option: Listener): void {
   const address = config[option];
   if (address === undefined || config.insecure) return;
   const { host, port } = address;
@@ -458,20 +482,22 @@ function checkGuarded(config: Config, option: 'listen' | 'http' | 'redis'): void
     ? 'passwords would go there as they are (--tls-cert)'
     : 'there is no authentication (--users, --tls-client-auth)';
   const advice = `say --insecure if that is meant${trustsLoopback ? ', or use 127.0.0.1' : ''}`;
-  throw new ConfigError(`--${option} ${host}:${port} ${exposure}, and ${why}; ${advice}`);
+  throw new ConfigError(`${flagOf(option)} ${host}:${port} ${exposure}, and ${why}; ${advice}`);
 }
 
-function checkAdvertised(config: Config, option: 'listen' | 'http', advertised: 'advertise' | 'advertiseHttp'): void {
-  const { host, port } = config[option];
+function checkAdvertised(config: Config, option: Listener, advertised: 'advertise' | 'advertiseHttp'): void {
+  const address = config[option];
+  if (address === undefined) return;
+  const { host, port } = address;
   const told = config[advertised];
   if (told === undefined && isWildcard(host) && reachableAddress() === undefined) {
     throw new ConfigError(
-      `--${option} ${host}: this machine has no address for other machines; add ${flagOf(advertised)} HOST:PORT`,
+      `${flagOf(option)} ${host}: this machine has no address for other machines; add ${flagOf(advertised)} HOST:PORT`,
     );
   }
   if (told === undefined || !isLoopback(host) || isLoopback(told.host)) return;
   throw new ConfigError(
-    `${flagOf(advertised)} ${formatHostPort(told)} sends others here, but --${option} ` +
+    `${flagOf(advertised)} ${formatHostPort(told)} sends others here, but ${flagOf(option)} ` +
       `${formatHostPort({ host, port })} takes connections from this machine only; listen on ${told.host} or 0.0.0.0`,
   );
 }

@@ -10,11 +10,11 @@ import {
   type RegistryRecord,
   type TopologyRecord,
 } from '../../cluster/index.js';
-import { formatHostPort, isWildcard } from '../../formats/addresses.js';
+import { formatHostPort } from '../../formats/addresses.js';
 import { WEIGHT_MAX } from '../../ring/index.js';
 import type { NativeArena } from '../../store/index.js';
 import { type Config, ConfigError } from '../config/config.js';
-import { reachableAddress } from '../config/machine.js';
+import { clusterPortAddressOf, type Ports, reachableAt } from '../config/ports.js';
 import { changeRecord, counterAfter, readTopology } from '../registry/records.js';
 
 /**
@@ -43,31 +43,31 @@ export async function claimMemory(
   return isFirst;
 }
 
-/** Writes the node's features again if a node of 0.7.0 has rewritten its record, which is `known`. */
-export async function restoreFeatures(
+/** Writes the fields that a node of 0.7.0 drops again, if one has rewritten the record, which is `known`. */
+export async function restoreFields(
   registry: Registry,
   known: MemberRecord | undefined,
-  features: readonly string[],
+  fields: Pick<MemberRecord, 'features' | 'redisCluster'>,
 ): Promise<void> {
   if (known === undefined || known.features !== undefined) return;
   await changeRecord(registry, memberKey(known.name), (found) =>
     isDeepStrictEqual(MemberRecord.safeParse(found).data, known)
-      ? { ...known, features, counter: counterAfter(known.counter) }
+      ? { ...known, ...fields, counter: counterAfter(known.counter) }
       : undefined,
   );
 }
 
 /** Where others reach this node, which listens at these ports, and what the coordinator must know of its settings. */
 export function whereaboutsOf(
-  { listen, advertise, http, advertiseHttp, unix, arena, leaseTtl }: Config,
-  ports: { readonly data: number; readonly http: number },
-): Pick<MemberRecord, 'address' | 'unix' | 'http' | 'hasArena' | 'leaseTtl'> {
-  const told = (host: string, port: number): string =>
-    formatHostPort({ host: isWildcard(host) ? (reachableAddress() ?? host) : host, port });
+  config: Config,
+  ports: Ports & { readonly http: number },
+): Pick<MemberRecord, 'address' | 'unix' | 'http' | 'redisCluster' | 'hasArena' | 'leaseTtl'> {
+  const { listen, advertise, http, advertiseHttp, unix, arena, leaseTtl } = config;
   return {
-    address: advertise ? formatHostPort(advertise) : told(listen.host, ports.data),
+    address: advertise ? formatHostPort(advertise) : reachableAt(listen.host, ports.port),
     unix,
-    http: advertiseHttp ? formatHostPort(advertiseHttp) : told(http.host, ports.http),
+    http: advertiseHttp ? formatHostPort(advertiseHttp) : reachableAt(http.host, ports.http),
+    redisCluster: clusterPortAddressOf(config, ports.redisClusterPort),
     hasArena: arena !== undefined,
     leaseTtl,
   };

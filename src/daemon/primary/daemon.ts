@@ -38,7 +38,7 @@ import { pidRecordOf } from '../arena/pid-file.js';
 import { ownCredentials } from '../auth/authenticator.js';
 import { Certificates } from '../auth/certificates.js';
 import { type Config, suspectAfterMsOf } from '../config/config.js';
-import { announce, type Ports, withPorts } from '../config/ports.js';
+import { announce, clusterPortAddressOf, type Ports, withPorts } from '../config/ports.js';
 import { ledValueBytesMaxOf } from '../config/value-limit.js';
 import { readLoads, readMemories } from '../http/figures.js';
 import type { NodeState } from '../http/node-state.js';
@@ -60,7 +60,7 @@ import { HeldValues } from '../membership/held-values.js';
 import { IndexLossWatch, lossesIn } from '../membership/index-losses.js';
 import { Balancer } from '../membership/leader-balancer.js';
 import { LossRecorder } from '../membership/loss-recorder.js';
-import { changeMember, restoreFeatures, whereaboutsOf } from '../membership/member-record.js';
+import { changeMember, restoreFields, whereaboutsOf } from '../membership/member-record.js';
 import type { Prober } from '../membership/probe.js';
 import { Quotas } from '../membership/quotas.js';
 import { RenewalCheck } from '../membership/renewal-check.js';
@@ -299,6 +299,7 @@ export class Daemon implements NodeState {
       slotsLed: this.#slotsLed,
       whyScriptsDiffer: this.#gates.whyScriptsDiffer,
       membersWithoutSets: this.#gates.membersWithoutSets,
+      membersWithoutClusterPort: this.#gates.membersWithoutClusterPort,
       whyRegistryUnwritable: this.#writeCheck.whyUnwritable,
       registry: this.#registryCheck.health,
       lostNodes: recentlyLost(this.#lostNodes, Date.now()),
@@ -452,7 +453,7 @@ export class Daemon implements NodeState {
       void this.#writeCheck.look(this.#plane.member.hasLease);
       void this.#registryCheck.look();
       void this.#losses.flush();
-      this.#restoreFeatures();
+      this.#restoreFields();
       void this.#restartCheck.look();
       void this.#quotas.followFile();
       void this.#renewalCheck?.look(
@@ -471,7 +472,7 @@ export class Daemon implements NodeState {
   async #tellWhereabouts(): Promise<void> {
     const { config, registry, face, membership } = this.parts;
     const { self } = membership;
-    const whereabouts = whereaboutsOf(config, { data: this.#ports.port, http: face.http.address.port });
+    const whereabouts = whereaboutsOf(config, { ...this.#ports, http: face.http.address.port });
     if (face.certificates) face.certificates.advertisedHost = parseHostPort(whereabouts.address)?.host;
     const record = await changeMember(registry, self, (found) => ({ ...found, ...self, ...whereabouts }));
     // If the registry is lost before the watch has read this record, the control plane restores it.
@@ -509,10 +510,11 @@ export class Daemon implements NodeState {
     });
   }
 
-  #restoreFeatures(): void {
+  #restoreFields(): void {
     const { registry, config, log } = this.parts;
     const known = this.#plane.records.memberRecords.get(config.name);
-    restoreFeatures(registry, known, featuresOf(config)).catch((error: unknown) => {
+    const redisCluster = clusterPortAddressOf(config, this.#ports.redisClusterPort);
+    restoreFields(registry, known, { features: featuresOf(config), redisCluster }).catch((error: unknown) => {
       log.debug({ event: 'registry-failed', err: error }, "the member's record lacks its features until the next try");
     });
   }

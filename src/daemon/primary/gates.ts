@@ -6,7 +6,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AliveRecord, MemberRecord, TopologyView } from '../../cluster/index.js';
 import type { NativeArena } from '../../store/index.js';
-import type { Config } from '../config/config.js';
+import { type Config, servesRedis } from '../config/config.js';
+import { hasClusterPort } from '../config/ports.js';
 import { ledValueBytesMaxOf } from '../config/value-limit.js';
 import type { LackingMembers } from '../ipc/messages.js';
 import { membersWithoutCollections } from '../membership/feature-gate.js';
@@ -36,13 +37,23 @@ export class Gates {
 
   /** For the operator of a node that serves Redis clients, or has a setting of its own. */
   get whyScriptsDiffer(): string | undefined {
-    const { redis, scripts } = this.parts.config;
-    return redis === undefined && scripts === undefined ? undefined : this.#scripts.differenceFrom(scripts);
+    const { config } = this.parts;
+    const isConcerned = servesRedis(config) || config.scripts !== undefined;
+    return isConcerned ? this.#scripts.differenceFrom(config.scripts) : undefined;
   }
 
   /** The members that keep this node's Redis clients from having sets. */
   get membersWithoutSets(): readonly string[] {
-    return this.parts.config.redis === undefined ? [] : (this.#withoutCollections ?? []);
+    return servesRedis(this.parts.config) ? (this.#withoutCollections ?? []) : [];
+  }
+
+  /** The present members to which this node cannot send the clients of its cluster port. */
+  get membersWithoutClusterPort(): readonly string[] {
+    const { config, others, records } = this.parts;
+    const own = records().get(config.name)?.redisCluster;
+    if (own === undefined) return [];
+    const present = others().filter(({ state, address }) => state !== 'away' && address !== '');
+    return present.filter((member) => !hasClusterPort(member, own)).map(({ name }) => name);
   }
 
   /** Call this whenever the members or their records have changed. */

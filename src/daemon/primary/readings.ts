@@ -22,6 +22,7 @@ export type OwnFacts = Pick<
   | 'slotsLed'
   | 'whyScriptsDiffer'
   | 'membersWithoutSets'
+  | 'membersWithoutClusterPort'
   | 'whyRegistryUnwritable'
   | 'registry'
   | 'lostNodes'

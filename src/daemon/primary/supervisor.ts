@@ -112,6 +112,7 @@ const NO_TOTALS = {
   refused: 0,
   timedOut: 0,
   redisCommands: 0,
+  redisRedirects: 0,
   forwarded: 0,
   forwardsInDoubt: 0,
   redisDegradedReads: 0,

@@ -319,6 +319,7 @@ const METRICS: readonly MetricRow[] = [
   ['henge_messages_delivered_total', 'Messages sent to subscribers, counted for each subscription', 'delivered'],
   ['henge_message_gaps_total', 'Times that a subscriber may have missed messages', 'messageGaps'],
   ['henge_redis_commands_total', 'Commands received from Redis clients', 'redisCommands'],
+  ['henge_redis_redirects_total', 'Commands on the cluster port that got MOVED', 'redisRedirects'],
   [
     'henge_redis_refused_total',
     'Commands of Redis clients that were refused for a missing feature or at a limit that Redis does not have',

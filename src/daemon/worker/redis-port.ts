@@ -1,9 +1,11 @@
 /**
- * JavaScript's part of the Redis port. Native code speaks the protocol and runs the commands. This file gives it the
- * settings that INFO and CONFIG GET show, and checks the passwords of AUTH.
+ * JavaScript's part of the Redis port and the cluster port. Native code speaks the protocol and runs the commands. This
+ * file gives it the settings for INFO and CONFIG GET and the members' addresses, and checks the passwords of AUTH.
  */
 import { createHash } from 'node:crypto';
 import { machine, release, type } from 'node:os';
+import type { TopologyView } from '../../cluster/index.js';
+import { parseHostPort } from '../../formats/addresses.js';
 import { byteList } from '../../protocol/index.js';
 import type { ControlFrame, NativeWorker } from '../../store/index.js';
 import { VERSION } from '../../system/version.js';
@@ -11,6 +13,7 @@ import { type Authenticator, TOO_MANY } from '../auth/authenticator.js';
 import { clusterIdOf } from '../auth/peer-dial.js';
 import { rightsOf } from '../auth/rights.js';
 import { ACK_LEVELS } from '../config/config.js';
+import { clusterPortAddressOf, hasClusterPort } from '../config/ports.js';
 import { storedBytesMaxOf } from '../config/value-limit.js';
 import type { WorkerBoot } from '../ipc/messages.js';
 import type { Guest } from './control.js';
@@ -19,28 +22,38 @@ import type { Guest } from './control.js';
 const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.';
 const ACCEPTED = Buffer.alloc(0);
 
+type Socket = { readonly descriptor: number; readonly port: number } | undefined;
+
 export class RedisPort {
+  /** Of this node's cluster port; undefined: it has none, or does not listen yet. */
+  #clusterAddress: string | undefined;
+
   constructor(
     private readonly boot: WorkerBoot,
-    private readonly native: Pick<NativeWorker, 'serveRedis' | 'listenRedis' | 'login' | 'address'>,
+    private readonly native: Pick<
+      NativeWorker,
+      'serveRedis' | 'listenRedis' | 'listenRedisCluster' | 'listClusterPorts' | 'login' | 'address'
+    >,
     /** Undefined: clients need no user. */
     private readonly users: Authenticator | undefined,
   ) {}
 
-  /** Serves Redis clients on a listening socket. */
-  listen({ descriptor, port }: { readonly descriptor: number; readonly port: number }): void {
+  /** Serves Redis clients on listening sockets. */
+  listen(sockets: { readonly plain: Socket; readonly cluster: Socket }, topology: TopologyView | undefined): void {
     const { config, self, cluster, startedAtMs } = this.boot;
     this.native.serveRedis({
       needsUser: this.users !== undefined,
       level: ACK_LEVELS.indexOf(config.redisAck),
+      port: sockets.plain?.port,
+      clusterPort: sockets.cluster?.port,
+      hasTls: config.tlsCert !== undefined,
       facts: pairs({
         henge_version: VERSION,
         henge_node: self.name,
         henge_cluster: clusterIdOf(cluster) ?? '',
-        tcp_port: port,
         // All workers of a node give the same responses, or monitors would see restarts.
         process_id: process.ppid,
-        run_id: createHash('sha256').update(`${self.name} ${startedAtMs}`).digest('hex').slice(0, 40),
+        run_id: idOf(`${self.name} ${startedAtMs}`),
         os: `${type()} ${release()} ${machine()}`,
         started_at_ms: Math.floor(startedAtMs),
       }),
@@ -50,7 +63,6 @@ export class RedisPort {
         maxclients: config.maxConnections,
         timeout: config.keepsIdleRedis ? 0 : Math.ceil(config.idleTimeout / 1_000),
         databases: 16,
-        port,
         'proto-max-bulk-len': storedBytesMaxOf(config),
         'notify-keyspace-events': '',
         'slowlog-max-len': 128,
@@ -58,7 +70,27 @@ export class RedisPort {
         appendonly: 'no',
       }),
     });
-    this.native.listenRedis(descriptor);
+    this.#clusterAddress = clusterPortAddressOf(config, sockets.cluster?.port);
+    this.adopt(topology);
+    if (sockets.plain) this.native.listenRedis(sockets.plain.descriptor);
+    if (sockets.cluster) this.native.listenRedisCluster(sockets.cluster.descriptor);
+  }
+
+  /**
+   * Names the members for the slot map. This node is always among them, even if the topology is older than its record
+   * or came by way of a node of 0.7.0, so the map is never empty.
+   */
+  adopt(topology: TopologyView | undefined): void {
+    const [{ self, cluster }, own] = [this.boot, this.#clusterAddress];
+    if (own === undefined) return;
+    const others = (topology?.members ?? []).filter(
+      (member) => member.number !== self.number && member.state !== 'away' && hasClusterPort(member, own),
+    );
+    const fields = [{ ...self, redisCluster: own }, ...others].flatMap(({ name, number, redisCluster = '' }) => {
+      const address = parseHostPort(redisCluster);
+      return address?.port ? [number, idOf(`${cluster} ${name}`), address.host, address.port] : [];
+    });
+    this.native.listClusterPorts(textList(fields));
   }
 
   /** Responds to a LOGIN. Only a node with users gets one. After a wrong password the connection keeps its user. */
@@ -75,5 +107,10 @@ export class RedisPort {
   }
 }
 
-const pairs = (values: Readonly<Record<string, string | number>>): Buffer =>
-  byteList(Object.entries(values).flatMap((pair) => pair.map((part) => Buffer.from(String(part)))));
+/** Redis' ids have 40 digits. */
+const idOf = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 40);
+
+const textList = (parts: readonly (string | number)[]): Buffer =>
+  byteList(parts.map((part) => Buffer.from(String(part))));
+
+const pairs = (values: Readonly<Record<string, string | number>>): Buffer => textList(Object.entries(values).flat());

@@ -26,6 +26,8 @@ import { Beat, monotonicMs } from '../../system/clock.js';
 import { surviveClosedTerminal } from '../../system/closed-terminal.js';
 import { Authenticator } from '../auth/authenticator.js';
 import { TlsFailure } from '../auth/peer-dial.js';
+import { servesRedis } from '../config/config.js';
+import type { Ports } from '../config/ports.js';
 import { limitExit } from '../ipc/exit-limit.js';
 import { spoolLoss } from '../ipc/loss-spool.js';
 import type { FromWorker, LackingMembers, ToWorker, WorkerBoot } from '../ipc/messages.js';
@@ -124,7 +126,10 @@ class NodeWorker {
         if (config.workers > 1) tell({ kind: 'handed-over', frame: frame.toString('base64') });
       },
       wakeMaintenanceWorker: () => tell({ kind: 'wake-steward' }),
-      entered: () => this.#control.feed.publish(),
+      entered: () => {
+        this.#control.feed.publish();
+        this.#redis.adopt(this.#core.topology);
+      },
       learned: (topology) => tell({ kind: 'topology', topology }),
       log: (event, details) => {
         logClusterEvent(log, event, details);
@@ -165,7 +170,7 @@ class NodeWorker {
     this.#core.shared.limitLag(this.boot.lagLimits ?? []);
     this.#gateScripts(this.boot.lacking);
     this.#core.begin();
-    const ports = { redisPort: this.#listenForRedis(), port: await this.#listen() };
+    const ports = { ...this.#listenForRedis(), port: await this.#listen() };
     new Beat(REPORT_MS, () => this.#report());
     tell({ kind: 'ready', ports, io: this.#plane.io });
     log.debug({ event: 'worker-serving' }, 'worker serves');
@@ -207,14 +212,15 @@ class NodeWorker {
     return port;
   }
 
-  /** Returns the port; undefined: this node has none. */
-  #listenForRedis(): number | undefined {
-    const { redis } = this.boot.config;
-    if (redis === undefined) return undefined;
-    const socket = this.#addon.listenTcp(redis.host, redis.port, BACKLOG);
+  #listenForRedis(): Omit<Ports, 'port'> {
+    const { config } = this.boot;
+    if (!servesRedis(config)) return {};
+    const [plain, cluster] = [config.redis, config.redisCluster].map(
+      (address) => address && this.#addon.listenTcp(address.host, address.port, BACKLOG),
+    );
     this.#core.startForwarding();
-    this.#redis.listen(socket);
-    return socket.port;
+    this.#redis.listen({ plain, cluster }, this.#core.topology);
+    return { redisPort: plain?.port, redisClusterPort: cluster?.port };
   }
 
   #take(message: ToWorker): void {

@@ -6,9 +6,9 @@ import express from 'express';
 import expressSession from 'express-session';
 import { createClient } from 'redis';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { ROOT } from '../../../rig/paths.js';
+import { PYTHON, ROOT } from '../../../rig/paths.js';
 import { serveExpress, Visitor } from '../../support/web.js';
-import { hasDjango, outputOf, PYTHON } from './programs.js';
+import { hasDjango, outputOf } from './programs.js';
 import { KEYS, type SharedCluster } from './shared-cluster.js';
 
 declare module 'express-session' {

@@ -51,7 +51,8 @@ export function describeOffer(cluster: SharedCluster): void {
   it('docs/integrations/redis-libraries.md lists exactly the commands of COMMAND LIST', async () => {
     const page = readFileSync(join(ROOT, 'docs/integrations/redis-libraries.md'), 'utf8');
     const table = /^## Commands\n.*?^(\|.*?)\n\n/ms.exec(page)?.[1] ?? '';
-    const listed = Array.from(table.matchAll(/`([A-Z_]+)\b[^`]*`/g), ([, name = '']) => name.toLowerCase());
+    const ofBothPorts = table.replace(/^\| \[cluster port.*/m, '');
+    const listed = Array.from(ofBothPorts.matchAll(/`([A-Z_]+)\b[^`]*`/g), ([, name = '']) => name.toLowerCase());
     const offered = (await cluster.ioredis('a').call('COMMAND', 'LIST')) as string[];
     expect(offered).toContain('get');
     expect(new Set(listed)).toEqual(new Set(offered.map((name) => name.split('|')[0])));

@@ -1,13 +1,11 @@
 /** The programs that these tests run. `npm test` installs them; a missing one skips its tests, or fails them in CI. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { ROOT } from '../../../rig/paths.js';
+import { PYTHON } from '../../../rig/paths.js';
 import { isInstalled } from '../../../rig/process.js';
 
 export const EXPORTER = 'prometheus-redis-exporter';
-export const PYTHON = join(ROOT, 'node_modules/.cache/django/bin/python');
 
 export const hasRedisCli = needed(isInstalled('redis-cli'), 'redis-cli', 'apt-get install redis-tools');
 export const hasExporter = needed(isInstalled(EXPORTER), 'redis_exporter', `apt-get install ${EXPORTER}`);

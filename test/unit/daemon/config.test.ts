@@ -104,6 +104,15 @@ describe('mistakes are refused with a sentence that names the source and the val
     [{ redis: '7411' }, /--redis and --listen both have the port 7411/],
     [{ redis: '0.0.0.0:6379' }, /--redis 0.0.0.0:6379 can be reached by other machines, and there is no auth/],
     [{ redis: '0.0.0.0:6379', users: 'users.json' }, /--redis 0.0.0.0:6379 .* passwords .*--tls-cert.*--insecure/],
+    [{ redis: '6379', redisCluster: '6379' }, /--redis-cluster and --redis both have the port 6379/],
+    [
+      { redisCluster: '0.0.0.0:6380' },
+      /--redis-cluster 0.0.0.0:6380 can be reached by other machines, and there is no/,
+    ],
+    [
+      { listen: '0.0.0.0:7411', advertise: '10.0.0.4:7411', redisCluster: '6380', insecure: true },
+      /--advertise 10.0.0.4:7411 sends others here, but --redis-cluster 127.0.0.1:6380 takes connections from this/,
+    ],
     [{ redisAck: 'two' }, /--redis-ack: "two" must be one, quorum or all/],
     [{ scripts: 'lua' }, /--scripts: "lua" is neither true nor false/],
     [{ scriptTimeout: '0' }, /--script-timeout: "0" is less than 1ms/],
@@ -140,6 +149,25 @@ test('slow nodes are demoted unless a flag, a variable or the file says no', () 
   expect(() => load({ demoteSlowNodes: 'c' })).toThrow('"c" is neither true nor false');
 });
 
+describe('the cluster port', () => {
+  test.for([
+    [{ redisCluster: '0' }, '127.0.0.1:6380'],
+    [{ redisCluster: '[::1]:0' }, '[::1]:6380'],
+    [{ redisCluster: '0.0.0.0:0', listen: '0.0.0.0:7411', advertise: 'a.example:80' }, 'a.example:6380'],
+    [{ redisCluster: '10.0.0.4:0', listen: '10.0.0.4:7411', advertise: 'a.example:80' }, 'a.example:6380'],
+    [{ redisCluster: '10.9.0.4:0', listen: '10.0.0.4:7411', advertise: 'a.example:80' }, '10.9.0.4:6380'],
+    [{}, undefined],
+  ] as const)('with %j is advertised as %s', ([flags, address]) => {
+    const { config } = load({ ...flags, insecure: true });
+    expect(whereaboutsOf(config, { port: 7411, http: 80, redisClusterPort: 6380 }).redisCluster).toBe(address);
+  });
+
+  test('has the limits of the Redis port', () => {
+    const { redisMaxValue, keepsIdleRedis } = load({ redis: '6379' }).config;
+    expect(load({ redisCluster: '6380' }).config).toMatchObject({ redisMaxValue, keepsIdleRedis });
+  });
+});
+
 describe('the Redis port', () => {
   test('is off unless it is set', () => {
     expect(load().config.redis).toBeUndefined();
@@ -173,7 +201,7 @@ describe('variables', () => {
 
 test('a wildcard address is published as one that others can reach', () => {
   const { config } = load({ listen: '0.0.0.0:7411', http: '[::]:80', advertiseHttp: 'cache.local:80', insecure: true });
-  const { address, http } = whereaboutsOf(config, { data: 7412, http: 80 });
+  const { address, http } = whereaboutsOf(config, { port: 7412, http: 80 });
   expect(address).toBe(`${reachableAddress()}:7412`);
   expect(http).toBe('cache.local:80');
 });
