@@ -13,6 +13,7 @@ services:
       - '127.0.0.1:7411-7413:7411-7413' # clients
       - '127.0.0.1:7480-7482:7480-7482' # dashboards
       - '127.0.0.1:7379-7381:7379-7381' # Redis clients
+      - '127.0.0.1:7279-7281:7279-7281' # Redis Cluster clients
     # Reaps the workers of a node that was killed.
     init: true
     stop_grace_period: 20s

@@ -10,6 +10,7 @@ import { freePort } from '../../rig/ports.js';
 import { Henge } from '../../src/client/index.js';
 import { userWith, writeUsers } from '../../src/daemon/auth/users-file.js';
 import { loadConfig } from '../../src/daemon/config/config.js';
+import { clusterPortAddressOf } from '../../src/daemon/config/ports.js';
 import { CHART, Namespace, podOf, render, set, statefulSetIn } from '../support/chart.js';
 import { TestDaemon } from '../support/daemon.js';
 import { RunningPod } from '../support/kubelet.js';
@@ -64,6 +65,15 @@ describe.skipIf(!hasKubernetes)('a pod of the Helm chart', () => {
     const flags = { memory: '32mb', advertise: '10.0.0.1:7411', advertiseHttp: '10.0.0.1:7480' };
     const { config } = loadConfig({ flags, environment: { ...variables, ...added } });
     expect(config.redis).toEqual({ host: '::', port: 6379 });
+  });
+
+  it("sends clients of Redis Cluster to the pod's address", () => {
+    const { variables, ports } = podWith('redisCluster=true');
+    expect(ports).toContainEqual({ name: 'redis-cluster', containerPort: 6380 });
+    expect(render(...set('redisCluster=true'))).toContain('{ name: redis-cluster, port: 6380 }]');
+    const inPod = Object.entries(variables).map(([name, text]) => [name, text?.replace('$(POD_IP)', '10.0.0.1')]);
+    const { config } = loadConfig({ flags: { memory: '32mb' }, environment: Object.fromEntries(inPod) });
+    expect(clusterPortAddressOf(config, config.redisCluster?.port)).toBe('10.0.0.1:6380');
   });
 
   it.for([

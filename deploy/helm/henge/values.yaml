@@ -57,6 +57,10 @@ arena:
 # clients.
 redis: false
 
+# Whether clients that are set up for Redis Cluster are served, at the Service NAME on port 6380. They are sent on to
+# the pods' addresses, so they must run in the same network, and check the TLS server name `henge`.
+redisCluster: false
+
 # What a pod gets. The memory must be at least `settings.memory` and 512 MiB for each worker. A limit that is
 # not above `settings.memory` is refused. ../small.yaml has values for a trial on one small machine.
 resources: { requests: { cpu: 1, memory: 2Gi }, limits: { memory: 2Gi } }

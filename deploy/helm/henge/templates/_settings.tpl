@@ -37,6 +37,7 @@
 {{- /* The nodes share one certificate, so commands in a pod check this name instead of a node's address. */}}
 {{- $_ := set $variables "HENGE_TLS_NAME" "henge" }}
 {{- if include "henge.isOn" .Values.redis }}{{ $_ := set $variables "HENGE_REDIS" (printf "%s:6379" $host) }}{{ end }}
+{{- if include "henge.isOn" .Values.redisCluster }}{{ $_ := set $variables "HENGE_REDIS_CLUSTER" (printf "%s:6380" $host) }}{{ end }}
 {{- with (include "henge.release" . | fromJson).trustLocal }}{{ $_ := set $variables "HENGE_TRUST_LOCAL" . }}{{ end }}
 {{- /* Pods may share the volume, so each file has its pod's name. */}}
 {{- if include "henge.arenaKind" . }}{{ $_ := set $variables "HENGE_ARENA" "/arena/$(POD_NAME)" }}{{ end }}

@@ -8,13 +8,13 @@ the two kinds apart, nor name the value that was meant.
 {{- define "henge.knownValues" }}
 "":
   keys: [fullnameOverride, image, imagePullPolicy, replicas, terminationGracePeriodSeconds, settings, quotas, registryRights, arena,
-    redis, resources, identity, tlsSecret, failureDomain, listenHost, pod, podLabels, podAnnotations,
+    redis, redisCluster, resources, identity, tlsSecret, failureDomain, listenHost, pod, podLabels, podAnnotations,
     serviceMonitor, monitorLogin, monitorLabels, monitorAnnotations, global, enabled, tags, exports]
   instead: { replicaCount: replicas, persistence: arena, memory: settings.memory, workers: settings.workers,
     rf: settings.rf, registry: settings.registry, trustLocal: settings.trustLocal, serviceMonitorLabels: monitorLabels,
     serviceMonitorAnnotations: monitorAnnotations }
 settings:
-  keys: [name, listen, advertise, unix, http, advertiseHttp, redis, redisAck, registry, memory, maxValue, maxProtected,
+  keys: [name, listen, advertise, unix, http, advertiseHttp, redis, redisCluster, redisAck, registry, memory, maxValue, maxProtected,
     regionLog, workers, zone, weight, rf, onPartition, leaseTtl, suspectAfter, deadTimeout, grace, rejoinWindow, rebalanceRate,
     drainOnStop, shutdownTimeout, farewell, arena, secretFile, users, tlsCert, tlsKey, tlsCa, tlsClientAuth, trustLocal,
     maxConnections, idleTimeout, io, slowThreshold, logLevel, insecure, config, kubernetesAccount,
@@ -28,6 +28,8 @@ arena:
 resources:
   keys: [requests, limits, claims]
 redis:
+  keys: [enabled]
+redisCluster:
   keys: [enabled]
 serviceMonitor:
   keys: [enabled]

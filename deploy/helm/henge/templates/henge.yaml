@@ -5,6 +5,7 @@
 {{- $variables := include "henge.variables" . | fromJson }}
 {{- $dataPort := include "henge.portOf" $variables.HENGE_LISTEN | default 7411 }}
 {{- $httpPort := include "henge.portOf" $variables.HENGE_HTTP | default 7480 }}
+{{- $clusterPort := include "henge.portOf" $variables.HENGE_REDIS_CLUSTER }}
 {{- $arena := include "henge.arenaKind" . }}
 {{- $domain := .Values.failureDomain | default "zone" }}
 {{- if not (has $domain (list "zone" "machine")) }}
@@ -34,7 +35,7 @@ metadata:
 spec:
   clusterIP: None
   selector: {{ $labels }}
-  ports: [{ name: data, port: {{ $dataPort }} }, { name: http, port: {{ $httpPort }} }]
+  ports: [{ name: data, port: {{ $dataPort }} }, { name: http, port: {{ $httpPort }} }{{ with $clusterPort }}, { name: redis-cluster, port: {{ . }} }{{ end }}]
 {{- if include "henge.isOn" .Values.redis }}
 ---
 # Every node takes every key, so Redis clients use one address for all of them.
@@ -145,6 +146,9 @@ spec:
             - { name: http, containerPort: {{ $httpPort }} }
             {{- if include "henge.isOn" .Values.redis }}
             - { name: redis, containerPort: {{ include "henge.portOf" $variables.HENGE_REDIS | default 6379 }} }
+            {{- end }}
+            {{- with $clusterPort }}
+            - { name: redis-cluster, containerPort: {{ . }} }
             {{- end }}
           readinessProbe: { httpGet: { path: /readyz, port: http }, periodSeconds: 2 }
           # /livez also holds while a node joins or leaves. A node that hangs does not get the pod's long grace period.
