@@ -26,7 +26,7 @@ npm run bench -- merge BASE.json PARTS.json [--html FILE] [--json FILE]
 npm run bench -- publish [RESULT.json]         generates docs/reference/performance.md and the README's figures
 npm run bench -- SUITE [--quick] [--html FILE] [--json FILE] [--traces DIR] [--kill] [--only PART|CASE] [--offline]
 
-compare runs the same workloads on Henge and its peers, in about 40 minutes.
+compare runs the same workloads on Henge and its peers, in about 45 minutes.
   --quick     about 7 minutes: fewer calls and rounds, and none of the parts ${LONG_PARTS.join(', ')}
   --workload  ${PRESETS.join(', ')}, or a file (docs/reference/benchmarks.md);
               ${PRESETS[0]} by default, and all presets in a full run with --only

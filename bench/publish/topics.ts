@@ -3,6 +3,8 @@
 const paced = (workload: string): string[] => [`${workload}/p50`, `${workload}/cpuPerCall`];
 const plain = (shape: string): string[] => ['rate', 'cpuPerCall', 'p50'].map((metric) => `sessions/${shape}/${metric}`);
 
+const CALLS = ['hit', 'miss', 'taggedMiss', 'list', 'set', 'sessionWrite', 'lock'];
+
 /** The ids of the cases in each table of docs/reference/performance.md, by the table's name there. */
 export const TOPICS: Readonly<Record<string, readonly string[]>> = {
   faults: [
@@ -11,7 +13,7 @@ export const TOPICS: Readonly<Record<string, readonly string[]>> = {
   ],
   changes: ['slow/p99', 'slow/recovery', 'join/duration', 'join/p99'],
   app: [...paced('app/paced'), 'app/full/rate', ...paced('app/near')],
-  calls: ['hit', 'miss', 'taggedMiss', 'list', 'sessionWrite', 'lock'].flatMap((call) => paced(`app-calls/${call}`)),
+  calls: CALLS.flatMap((call) => paced(`app-calls/${call}`)),
   single: [...plain('1x1'), 'sessions/memory', 'sessions/hits'],
   replicated: [...plain('3x2'), 'spread/get'],
   overload: ['goodput/reads/2x', 'goodput/writes/2x', 'goodput/lag/1x', 'goodput/lag/2x'],

@@ -96,12 +96,13 @@ export class RedisCluster {
     return this.#servers;
   }
 
-  /** The address of each master, with a hash tag of one of its slots. */
-  async homes(): Promise<{ readonly address: string; readonly tag: string }[]> {
+  /** The address and the slots of each master, with a hash tag of one of them. */
+  async homes(): Promise<(SlotRange & { readonly address: string; readonly tag: string })[]> {
     return (await this.#ranges()).map((range) => {
       for (let number = 0; ; number++) {
         const slot = slotOf(Buffer.from(`${number}`));
-        if (slot >= range.first && slot <= range.last) return { address: addressOf(range), tag: `{${number}}` };
+        if (slot >= range.first && slot <= range.last)
+          return { ...range, address: addressOf(range), tag: `{${number}}` };
       }
     });
   }

@@ -2,7 +2,7 @@
 import type { Request } from 'express';
 import type { Options as LimitOptions } from 'express-rate-limit';
 import session from 'express-session';
-import { type Product, tagsOf } from './product.js';
+import { type Product, productOf, tagsOf } from './product.js';
 import { type Stores, TTL_MS } from './stores/index.js';
 
 export interface Call {
@@ -13,8 +13,8 @@ export interface Call {
   readonly list?: typeof LIST;
   /** A quick run has it too. */
   readonly isQuick?: true;
-  /** A lost write would be more than a miss, so a deployment also has Redis with `WAIT 1`. */
-  readonly mustLast?: true;
+  /** Henge waits for a replica in this call, so a deployment also has Redis with `WAIT 1`. */
+  readonly isWrite?: true;
   /** The clients keep values in the app's memory. Only a deployment has it. */
   readonly isNear?: true;
   readonly needsNodeRedis?: true;
@@ -36,6 +36,11 @@ const LISTS = 100;
 /** By the names in the ids of their cases. */
 export const CALLS = {
   get: { label: 'get', open: plainGet('get') },
+  set: {
+    label: 'set',
+    isWrite: true,
+    open: (stores) => (id) => stores.set(`set:${id}`, productOf(id)).then(() => id),
+  },
   hit: { label: 'getOrSet hit', isQuick: true, open: readThrough((id) => `hit:${id}`) },
   miss: { label: 'getOrSet miss', isMiss: true, isQuick: true, open: readThrough((_, call) => `miss:${SIDE}${call}`) },
   taggedHit: { label: 'tagged hit', isQuick: true, open: readThrough((id) => `taggedHit:${id}`, tagsOf) },
@@ -47,9 +52,10 @@ export const CALLS = {
   list: { label: 'list of 100 with 10 misses', list: LIST, open: readList },
   sessionRead: { label: 'session read', isQuick: true, open: visit('read') },
   sessionRenewal: { label: 'session renewal', open: visit('renewal') },
-  sessionWrite: { label: 'session write', mustLast: true, open: visit('write') },
+  sessionWrite: { label: 'session write', isWrite: true, open: visit('write') },
   limiter: {
     label: 'rate limiter',
+    isWrite: true,
     async open(stores) {
       const limits = stores.limits();
       await limits.init?.({ windowMs: TTL_MS } as LimitOptions);
@@ -71,7 +77,7 @@ export const CALLS = {
   },
   lock: {
     label: 'free lock',
-    mustLast: true,
+    isWrite: true,
     open: (stores) => (id) => stores.withLock(`lock:${SIDE}${id}`, async () => id),
   },
   // It comes last: a near cache hears every write, which would slow the other calls.

@@ -21,7 +21,7 @@ const RATE = 2_000;
 /** Paced rounds have fewer calls, and need more time for a steady figure. */
 const PACED_ROUND_FACTOR = 1.5;
 /** One call of each kind that costs differently. */
-const PACED: readonly CallName[] = ['hit', 'miss', 'taggedMiss', 'list', 'sessionWrite', 'lock'];
+const PACED: readonly CallName[] = ['hit', 'miss', 'taggedMiss', 'list', 'set', 'sessionWrite', 'lock'];
 
 const COMMON = {
   packages: ['express-session', 'connect-redis', 'rate-limit-redis', 'keyv', '@keyv/redis'],
@@ -39,7 +39,7 @@ const VALUES = 'on values of about 380 bytes; a tagged value has two tags';
 export const pacedCallsApp: App = {
   ...COMMON,
   name: 'app-calls',
-  seconds: { deployed: { full: 280, quick: 50 } },
+  seconds: { deployed: { full: 360, quick: 50 } },
   settings: { 'Calls of an app': `at an equal rate, ${VALUES}` },
   measure: (context, stage) => measure(context, stage, { names: PACED, isPaced: true }),
 };
@@ -48,7 +48,7 @@ export const pacedCallsApp: App = {
 export const callsApp: App = {
   ...COMMON,
   name: 'calls',
-  seconds: { local: { full: 110, quick: 28 }, deployed: { full: 245, quick: 60 } },
+  seconds: { local: { full: 110, quick: 28 }, deployed: { full: 290, quick: 60 } },
   settings: { Calls: `${IN_FLIGHT} in flight, ${VALUES}` },
   measure: (context, stage) => measure(context, stage, { names: Object.keys(CALLS) as CallName[], isPaced: false }),
 };
@@ -93,7 +93,7 @@ interface Caller extends Runner {
 
 function sidesOf({ sides, waitingSides, nearSides }: Stage, call: Call): readonly Side[] {
   if (call.isNear) return nearSides;
-  if (call.mustLast) return [...sides, ...waitingSides];
+  if (call.isWrite) return [...sides, ...waitingSides];
   return call.needsNodeRedis ? sides.filter((side) => !isOnIoredis(side)) : sides;
 }
 

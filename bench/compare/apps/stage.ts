@@ -11,11 +11,13 @@ import {
   describeConditions,
   differencesOf,
   inspect,
+  mastersOf,
   ownCores,
   pinSelf,
   type Servers,
   startServers,
   visitorCores,
+  withWait,
 } from '../contenders/index.js';
 import type { CompareContext, PartResult } from '../part.js';
 import { MIB } from '../parts/footprint.js';
@@ -42,7 +44,7 @@ export interface Stage {
   readonly copies: number;
   /** Henge first. */
   readonly sides: readonly Side[];
-  /** In a deployment: Redis with `WAIT 1`. */
+  /** In a deployment: Redis and Redis Cluster with `WAIT 1`. */
   readonly waitingSides: readonly Side[];
   /** In a deployment: Henge and the single Redis, with caches in their clients. */
   readonly nearSides: readonly Side[];
@@ -101,9 +103,9 @@ const NOTES: Readonly<Record<Form, string>> = {
     "The hosts of a deployment are network namespaces. Its servers share the servers' cores with the program that " +
     'delays their packets, which costs more for a side that sends more. On one Redis, one connection and one MGET ' +
     'reach all keys. Redis Cluster takes a GET for each tag. Both run with node-redis and with ioredis and its ' +
-    "auto-pipelining, except that Keyv's store and the client-side cache need node-redis. On one Redis, WAIT 1 " +
-    'follows a session write and the SET of a lock, but not its release; the writes of one turn share a WAIT on a ' +
-    "free connection. The near cache runs against node-redis' client-side cache.",
+    "auto-pipelining, except that Keyv's store and the client-side cache need node-redis. WAIT 1 follows a set, " +
+    "a session write, a limiter's script and the SET of a lock, but not its release; the writes of one turn share a " +
+    "WAIT on a free connection to their master. The near cache runs against node-redis' client-side cache.",
 };
 
 /** The app limits the throughput, so one of Redis and Valkey stands for both. */
@@ -126,13 +128,14 @@ export async function openStage(
       : sideOf(servers),
   );
   const deployed = form === 'deployed' ? plain : [];
-  const waitingSides = deployed.filter(({ backend }) => backend.kind === 'redis').map(withWait);
   const sides = [...plain];
   if (form === 'deployed' && peer !== undefined) {
     const shape = { ...site, nodes: NODES_DEPLOYED, memoryBytes: MEMORY_BYTES / NODES_DEPLOYED };
     const cluster = await startServers(context, peer, shape);
     sides.push(...DEPLOYED_CLIENTS.map((client) => sideOf(cluster, client)));
   }
+  const hasReplica = ({ backend }: Side) => form === 'deployed' && backend.kind === 'redis';
+  const waitingSides = await Promise.all(sides.filter(hasReplica).map(waitingSideOf));
   const floor = form === 'local' ? [FLOOR] : [];
   const settings: Record<string, string> = form === 'deployed' ? { Deployed: DEPLOYED } : {};
   const nodes = form === 'deployed' ? NODES_DEPLOYED : 1;
@@ -184,11 +187,6 @@ function sideOf(servers: Servers, client: Remote['client'] = 'node-redis'): Remo
   return { contender: { ...contender, id: `${contender.id}/app` }, backend, servers };
 }
 
-function withWait({ contender, backend, servers }: RemoteSide): RemoteSide {
-  const server = `${servers.program.name} with WAIT 1`;
-  return {
-    contender: { ...contender, id: `${contender.id}/wait`, server, name: `${server} (${contender.client})` },
-    backend: { ...backend, isWaiting: true },
-    servers,
-  };
+async function waitingSideOf({ contender, backend, servers }: RemoteSide): Promise<RemoteSide> {
+  return { contender: withWait(contender), backend: { ...backend, waitsAt: await mastersOf(servers) }, servers };
 }

@@ -21,6 +21,9 @@ const BY_PRODUCT: Readonly<Record<Product, readonly [ClientName, ...ClientName[]
   memcached: ['memjs'],
 };
 
+/** These send the commands of one event-loop iteration as one pipeline, which can end with a WAIT. */
+export const BATCHING_CLIENTS: readonly ClientName[] = ['ioredis-auto', 'iovalkey-auto', 'node-redis'];
+
 /** A product's clients. The first is the one for parts that do not measure the client. */
 export function clientsOf(product: Product): readonly [ClientName, ...ClientName[]] {
   return BY_PRODUCT[product];

@@ -17,6 +17,7 @@ import {
 } from '../../../src/bench/load/index.js';
 import type { ConnectOptions } from '../../../src/index.js';
 import type { ClientName } from './clients.js';
+import { type Master, ReplicaWait, type Waiting } from './replica-wait.js';
 
 export type { ValueFormat };
 
@@ -27,6 +28,8 @@ export interface Access {
   readonly isCluster?: boolean;
   /** Options of Henge's client. */
   readonly options?: Pick<ConnectOptions, 'ack' | 'forward' | 'deadlineMs'>;
+  /** Every write goes to one of these masters, and waits for its replica. Only for a client that batches. */
+  readonly waitsAt?: readonly Master[] | undefined;
   /** In a cluster, node-redis fails a call at once if so many are open on its connection. No limit by default. */
   readonly queueMax?: number;
   /** Path of the certificate authority, for Henge nodes that speak TLS. */
@@ -37,7 +40,10 @@ const TIMEOUT_MS = 5_000;
 const IN_FLIGHT_MAX = 65_536;
 
 export async function openDriver(access: Access, format: ValueFormat = 'json'): Promise<Driver> {
-  if (access.client !== 'henge') return driverOf(await STORES[access.client](access, format === 'bytes'), format);
+  if (access.client !== 'henge') {
+    const open = STORES[access.client];
+    return driverOf(await withWaits(access, (its) => open(its, format === 'bytes')), format);
+  }
   const { Henge } = await import('../../../src/index.js');
   const tls = access.ca !== undefined && { ca: readFileSync(access.ca) };
   return hengeDriver(await Henge.connect({ ...access.options, tls, seeds: [...access.seeds] }));
@@ -52,6 +58,25 @@ const STORES: Readonly<Record<Exclude<ClientName, 'henge'>, (access: Access, isB
   memjs: openMemjs,
 };
 
+/** Adds the connections for WAIT to the client's store, if `access` asks for them. */
+async function withWaits(access: Access, open: (access: Access) => Promise<Store>): Promise<Store> {
+  const store = await open(access);
+  if (access.waitsAt === undefined) return store;
+  if (!('wait' in store)) throw new Error(`${access.client} cannot end a pipeline with WAIT`);
+  const connect = (address: string) => open({ client: access.client, seeds: [address] }) as Promise<Store & Waiting>;
+  const writes = await ReplicaWait.open(access.waitsAt, connect, access.queueMax);
+  return {
+    ...store,
+    set: (key, value, ttlMs) => writes.run(key, (one) => one.set(key, value, ttlMs)),
+    delete: (key) => writes.run(key, (one) => one.delete(key)),
+    touch: (key, ttlMs) => writes.run(key, (one) => one.touch(key, ttlMs)),
+    increment: (key, ttlMs) => writes.run(key, (one) => one.increment(key, ttlMs)),
+    close() {
+      for (const one of [store, ...writes.connections]) one.close();
+    },
+  };
+}
+
 function addressesOf({ seeds }: Access): [{ host: string; port: number }, ...{ host: string; port: number }[]] {
   const addressOf = (seed = '') => ({ host: seed.split(':')[0] ?? '', port: Number(seed.split(':')[1]) });
   return [addressOf(seeds[0]), ...seeds.slice(1).map(addressOf)];
@@ -60,7 +85,7 @@ function addressesOf({ seeds }: Access): [{ host: string; port: number }, ...{ h
 /** A lost connection also fails the calls, and those are counted. */
 const ignore = () => undefined;
 
-async function openIoredis(access: Access, isBinary: boolean): Promise<Store> {
+async function openIoredis(access: Access, isBinary: boolean): Promise<Store & Waiting> {
   // iovalkey is a fork of ioredis, with the same interface.
   const library = access.client === 'iovalkey-auto' ? import('iovalkey') : import('ioredis');
   const { Redis, Cluster } = (await library) as unknown as typeof import('ioredis');
@@ -69,10 +94,10 @@ async function openIoredis(access: Access, isBinary: boolean): Promise<Store> {
   const redis = access.isCluster ? new Cluster(addresses, options) : new Redis({ ...addresses[0], ...options });
   await once(redis, 'ready');
   redis.on('error', ignore);
-  return ioredisStore(redis, isBinary);
+  return { ...ioredisStore(redis, isBinary), wait: (replicas, timeoutMs) => redis.wait(replicas, timeoutMs) };
 }
 
-async function openNodeRedis(access: Access, isBinary: boolean): Promise<Store> {
+async function openNodeRedis(access: Access, isBinary: boolean): Promise<Store & Waiting> {
   const { createClient, createCluster, RESP_TYPES } = await import('redis');
   const addresses = addressesOf(access);
   // The default timeout costs an AbortSignal for each command.
@@ -101,6 +126,7 @@ async function openNodeRedis(access: Access, isBinary: boolean): Promise<Store> 
     delete: (key) => redis.del(key),
     touch,
     increment: counter((key) => redis.incr(key), touch),
+    wait: (replicas, timeoutMs) => redis.wait(replicas, timeoutMs),
     close: () => redis.destroy(),
   };
 }

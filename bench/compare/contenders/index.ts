@@ -4,7 +4,7 @@
  */
 
 export * from '../../../rig/programs.js';
-export { CLIENTS, type ClientName, clientsOf } from './clients.js';
+export { BATCHING_CLIENTS, CLIENTS, type ClientName, clientsOf } from './clients.js';
 export {
   coresFor,
   loadCommand,
@@ -16,10 +16,12 @@ export {
 } from './conditions.js';
 export { type Access, openDriver, type ValueFormat } from './drivers.js';
 export { type Conditions, describeConditions, differencesOf, inspect } from './inspection.js';
+export type { Master } from './replica-wait.js';
 export {
   accessOf,
   canRun,
   contenderOf,
+  mastersOf,
   type Place,
   placeOf,
   type Servers,
@@ -27,5 +29,6 @@ export {
   startScript,
   startServers,
   type Tuning,
+  withWait,
 } from './servers.js';
 export { cpuSecondsOfThreads } from './threads.js';

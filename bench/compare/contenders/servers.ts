@@ -13,11 +13,13 @@ import { RedisCluster } from '../../../rig/redis/cluster.js';
 import { tlsSettings } from '../../../rig/redis/tls.js';
 import type { TlsFiles } from '../../../rig/tls-files.js';
 import type { Contender } from '../../../src/bench/report/index.js';
+import { SLOTS } from '../../../src/ring/index.js';
 import type { Context } from '../../suite.js';
 import { CLIENTS, type ClientName, clientsOf } from './clients.js';
 import { serverPrefix } from './conditions.js';
 import type { Access } from './drivers.js';
 import { connectHenge, redisInfo } from './operator.js';
+import type { Master } from './replica-wait.js';
 import { cpuSecondsOfThreads } from './threads.js';
 
 export interface Shape {
@@ -112,6 +114,17 @@ export function placeOf({ program: { product }, seeds }: Servers): Place {
 /** The address of these servers for `openDriver`, in plain JSON. */
 export function accessOf({ program, seeds, shape }: Servers, client = clientsOf(program.product)[0]): Access {
   return { client, seeds, isCluster: shape.nodes > 1 };
+}
+
+/** The masters of Redis or Valkey. */
+export async function mastersOf({ redis, seeds: [address = ''] }: Servers): Promise<Master[]> {
+  return (await redis?.homes()) ?? [{ address, first: 0, last: SLOTS - 1 }];
+}
+
+/** The same contender when its writes wait for the replica. It counts as a server of its own. */
+export function withWait(plain: Contender): Contender {
+  const server = `${plain.server.replace(' with a replica', '')} with WAIT 1`;
+  return { ...plain, id: `${plain.id}/wait`, server, name: plain.name.replace(plain.server, server) };
 }
 
 /** The report's entry for these servers with one of their clients. */

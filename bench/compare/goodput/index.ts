@@ -7,8 +7,8 @@ import { bothWays, type Host, Network, obstacleToShaping } from '../../../rig/ne
 import { type Contender, median } from '../../../src/bench/report/index.js';
 import { DEADLINE_MS } from '../../load/available.js';
 import { forkScript, responseOf } from '../../load/child.js';
-import { WAIT_MS_MAX } from '../apps/stores/replica-wait.js';
-import { accessOf, contenderOf, type Program, type Servers, startServers } from '../contenders/index.js';
+import { accessOf, contenderOf, type Program, type Servers, startServers, withWait } from '../contenders/index.js';
+import { WAIT_MS_MAX } from '../contenders/replica-wait.js';
 import { type CompareContext, type Part, within } from '../part.js';
 import { casesOf, type Figure } from '../parts/contest.js';
 import { SHAPE } from '../parts/timelines.js';
@@ -45,6 +45,8 @@ interface Side {
   readonly program: Program;
   /** Absent for Henge. */
   readonly queuedMs?: number;
+  /** Writes wait for the replica, by WAIT. */
+  readonly isWaiting?: true;
 }
 
 /** A step for each multiple. */
@@ -79,8 +81,8 @@ const FIGURES = [...KINDS.flatMap(goodputs), ...LAGS];
 
 const NOTE =
   "Under overload, Redis's client has two queue limits that were fitted to the links and the values, which favours " +
-  "Redis. Henge's client has its defaults. Only Redis acknowledges a write before the replica has it, so read its " +
-  'goodput of writes together with the lag. Writes beyond 100 % cannot be replicated, and do not count.';
+  "Redis. Henge's client has its defaults. Without WAIT, Redis acknowledges a write before the replica has it, so " +
+  'read its goodput of writes together with the lag. Writes beyond 100 % cannot be replicated, and do not count.';
 const CROWDED = 'Goodput was not measured reliably: calls failed or were late at half the capacity.';
 
 export const goodputPart: Part = {
@@ -115,10 +117,11 @@ export const goodputPart: Part = {
 function sidesOf(program: Program): Side[] {
   const plain = contenderOf({ program, shape: SHAPE }, clientOf(program));
   if (program.product === 'henge') return [{ contender: plain, program }];
-  return Object.entries(QUEUED_MS).map(([length, queuedMs]) => {
+  const sides = Object.entries(QUEUED_MS).map(([length, queuedMs]) => {
     const name = `${plain.server} (${plain.client}, ${length} queue)`;
     return { contender: { ...plain, id: `${plain.id}/${length}-queue`, name }, program, queuedMs };
   });
+  return [...sides, ...sides.map((side): Side => ({ ...side, contender: withWait(side.contender), isWaiting: true }))];
 }
 
 async function play(context: CompareContext, sides: readonly Side[]): Promise<Round[]> {
@@ -148,9 +151,10 @@ async function startCluster(context: CompareContext, network: Network, program: 
 /** The load's process ends with the context, and takes its unanswered calls with it. */
 async function offer(
   context: CompareContext,
-  { servers, queuedMs }: Side & { readonly servers: Servers },
+  { servers, queuedMs, isWaiting }: Side & { readonly servers: Servers },
   kind: Kind,
 ): Promise<Step[]> {
+  const masters = await servers.redis?.homes();
   const job: Job = {
     ...sizeOf(context),
     kind,
@@ -161,8 +165,9 @@ async function offer(
       ...accessOf(servers, clientOf(servers.program)),
       options: { deadlineMs: DEADLINE_MS },
       ...(queuedMs && { queueMax: queueMaxOf(kind, queuedMs) }),
+      ...(isWaiting && kind === 'writes' && { waitsAt: masters }),
     },
-    masters: await servers.redis?.homes(),
+    masters,
   };
   return responseOf(forkScript(context, 'compare/goodput/load', job, 'load'));
 }

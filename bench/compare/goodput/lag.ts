@@ -7,11 +7,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Routes } from '../../../src/client/routing/routes.js';
 import { Henge } from '../../../src/index.js';
 import { slotOf } from '../../../src/ring/index.js';
-import { ReplicaWait, WAIT_MS_MAX } from '../apps/stores/replica-wait.js';
+import { type Master, ReplicaWait, WAIT_MS_MAX } from '../contenders/replica-wait.js';
 import type { Span } from './spans.js';
 
-export interface Master {
-  readonly address: string;
+export interface TaggedMaster extends Master {
   /** A hash tag of one of its slots. */
   readonly tag: string;
 }
@@ -24,8 +23,8 @@ const RETRY_MS = 25;
 const TAGS_TRIED = 100;
 
 /** Probes until the process ends. The list grows with each write. */
-export async function watchLag(seeds: readonly string[], masters?: readonly Master[]): Promise<readonly Span[]> {
-  const writes = await (masters ? Promise.all(masters.map(redisWrite)) : hengeWrites(seeds));
+export async function watchLag(seeds: readonly string[], masters?: readonly TaggedMaster[]): Promise<readonly Span[]> {
+  const writes = await (masters ? redisWrites(masters) : hengeWrites(seeds));
   // A probe that cannot work must fail the part, and not pass for lag.
   await Promise.all(writes.map((write) => write(0)));
   const spans: Span[] = [];
@@ -57,10 +56,15 @@ async function hengeWrites(seeds: readonly string[]): Promise<Write[]> {
   return [...byLink.values()].map((tag) => (probe) => client.set(`${tag}${probe}`, ''));
 }
 
-async function redisWrite({ address, tag }: Master): Promise<Write> {
+async function redisWrites(masters: readonly TaggedMaster[]): Promise<Write[]> {
   const { createClient } = await import('redis');
+  const connect = (address: string) =>
+    createClient({ url: `redis://${address}`, commandOptions: { timeout: 0 } }).connect();
   // WAIT blocks its connection, so each probe that can be under way needs one.
-  const connect = () => createClient({ url: `redis://${address}`, commandOptions: { timeout: 0 } }).connect();
-  const waits = new ReplicaWait(await Promise.all(Array.from({ length: WAIT_MS_MAX / INTERVAL_MS + 1 }, connect)));
-  return (probe) => waits.run((redis) => redis.set(`${tag}${probe}`, ''));
+  const waits = await ReplicaWait.open(masters, connect, WAIT_MS_MAX / INTERVAL_MS + 1);
+  return masters.map(
+    ({ tag }) =>
+      (probe) =>
+        waits.run(tag, (redis) => redis.set(`${tag}${probe}`, '')),
+  );
 }

@@ -7,7 +7,7 @@ import { type Driver, generate, inLanes } from '../../../src/bench/load/index.js
 import { DEADLINE_MS } from '../../load/available.js';
 import { whenMain } from '../../load/child.js';
 import { type Access, openDriver } from '../contenders/index.js';
-import { type Master, watchLag } from './lag.js';
+import { type TaggedMaster, watchLag } from './lag.js';
 import { longestWaitMs, type Span, timelyPerSecond } from './spans.js';
 
 /** Clients that do not know of each other. */
@@ -25,7 +25,7 @@ export interface Job {
   readonly kind: Kind;
   readonly access: Access;
   /** Absent for Henge. */
-  readonly masters: readonly Master[] | undefined;
+  readonly masters: readonly TaggedMaster[] | undefined;
   readonly keys: number;
   readonly valueBytes: number;
   /** Calls a second. Absent: a closed load measures it, in a first and in a last step. */

@@ -24,8 +24,8 @@ const METHOD = [
   "Henge's engine raises its own priority if it may, so no server has that right here. It still asks Linux for short " +
     'time slices, which needs no right and gives it no larger share of a core.',
   'Henge runs with its defaults: no near cache and no compression. It acknowledges a write when the replica has it, ' +
-    'and the peers do so before. On every side, reads go to the leader, and a read-through is a get and a set. ' +
-    "node-redis's timeout for each command is off, which makes it faster.",
+    'and the peers do so before, or with WAIT 1. On every side, reads go to the leader, and a read-through is a ' +
+    "get and a set. node-redis's timeout for each command is off, which makes it faster.",
   "The memory limits cover the stores. They leave out Henge's Node.js processes and Redis's replication buffers.",
   'Only successful calls count, less any misses beyond those of the side that found most. A side with more than 1 % ' +
     'of such calls gets the worst latency of that round.',

@@ -9,10 +9,12 @@ import type { Workload } from '../../../src/bench/workload/index.js';
 import type { Loop } from '../../measure/load-process.js';
 import { alternate } from '../../suite.js';
 import {
+  BATCHING_CLIENTS,
   type Conditions,
   canRun,
   clientsOf,
   inspect,
+  mastersOf,
   type Program,
   type Servers,
   type Shape,
@@ -68,6 +70,9 @@ const OPEN = (['p50', 'p99'] as const).map(
   }),
 );
 
+/** Sides with WAIT are slower, and would leave a race at once if they had to beat the others. */
+const groupOf = ({ waitsAt }: Side): string => (waitsAt ? 'waiting' : 'plain');
+
 export async function playMatch(context: CompareContext, workload: Workload, shape: Shape): Promise<Match> {
   const { keysMax, warmupCalls, warmupMs, rounds, closedMs, openMs, steps, stepMs } = scheduleOf(context);
   const keys = Math.min(workload.keys, keysMax);
@@ -83,10 +88,11 @@ export async function playMatch(context: CompareContext, workload: Workload, sha
   // The first clients have been idle the longest, so a round that does not count comes first.
   for (const side of sides) await side.run({ durationMs: closedMs, inFlight });
 
-  const untilMs = context.untilMs - all.length * steps.length * stepMs;
+  const untilMs = context.untilMs - new Set(sides.map(serverOf)).size * steps.length * stepMs;
   const idleShares = watchIdle(all);
   const closed = await race({
     sides,
+    groupOf,
     measures: CLOSED,
     rounds,
     untilMs: shareOf({ ...context, untilMs }, CLOSED_SHARE).untilMs,
@@ -97,6 +103,7 @@ export async function playMatch(context: CompareContext, workload: Workload, sha
   const rate = workload.rate ?? equalRate(Math.min(...[...fastest.values()].map(rateOf)));
   const open = await race({
     sides,
+    groupOf,
     measures: OPEN,
     rounds,
     untilMs,
@@ -123,10 +130,13 @@ async function lineUp(context: CompareContext, shape: Shape, load: { source: str
     );
   const prepare = async (program: Program) => {
     const servers = await startServers(context, program, shape);
+    const clients = clientsOf(program.product).slice(0, scheduleOf(context).clientsMax);
     const opened: Side[] = [];
-    for (const client of clientsOf(program.product).slice(0, scheduleOf(context).clientsMax)) {
-      const side = new Side(context, servers, client);
+    const open = async (side: Side) =>
       opened.push(...(await attempt([side], side.open({ kind: 'workload', ...load }))));
+    for (const client of clients) await open(new Side(context, servers, client));
+    for (const client of clients.filter((one) => shape.copies > 1 && BATCHING_CLIENTS.includes(one))) {
+      await open(new Side(context, servers, client, await mastersOf(servers)));
     }
     return attempt(opened, opened[0]?.fill());
   };
@@ -137,10 +147,12 @@ async function lineUp(context: CompareContext, shape: Shape, load: { source: str
   return { sides: (await Promise.all(preparing)).flat(), dropouts: [...dropouts] };
 }
 
-/** The side of each product that stayed in the race the longest; of several, the one with the highest score. */
+const serverOf = ({ contender, servers }: Side): string => `${servers.program.id} ${contender.server}`;
+
+/** The side of each server that stayed in the race the longest; of several, the one with the highest score. */
 export function bestOfEach(results: Rounds, scoreOf: (rounds: readonly Round[]) => number): Rounds {
   const ranked = [...results].sort(([, a], [, b]) => b.length - a.length || scoreOf(b) - scoreOf(a));
-  const isBest = (side: Side) => ranked.find(([{ servers }]) => servers === side.servers)?.[0] === side;
+  const isBest = (side: Side) => ranked.find(([other]) => serverOf(other) === serverOf(side))?.[0] === side;
   return new Map([...results].filter(([side]) => isBest(side)));
 }
 

@@ -20,7 +20,7 @@ export interface Schedule {
 }
 
 const FULL: Schedule = {
-  seconds: { single: 60, replicated: 70 },
+  seconds: { single: 60, replicated: 110 },
   keysMax: Number.POSITIVE_INFINITY,
   clientsMax: 3,
   warmupCalls: 15_000,
@@ -33,7 +33,7 @@ const FULL: Schedule = {
 };
 
 const QUICK: Schedule = {
-  seconds: { single: 40, replicated: 45 },
+  seconds: { single: 40, replicated: 60 },
   keysMax: 5_000,
   clientsMax: 2,
   warmupCalls: 15_000,

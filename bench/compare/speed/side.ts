@@ -4,7 +4,7 @@ import type { Contender } from '../../../src/bench/report/index.js';
 import { ClientProcess } from '../../measure/client.js';
 import type { Loop } from '../../measure/load-process.js';
 import type { Context } from '../../suite.js';
-import { accessOf, type ClientName, contenderOf, type Servers } from '../contenders/index.js';
+import { accessOf, type ClientName, contenderOf, type Master, type Servers, withWait } from '../contenders/index.js';
 
 export interface Round extends LoadResult {
   /** CPU time of all the side's server processes during the round. */
@@ -18,9 +18,11 @@ export class Side extends ClientProcess {
     context: Context,
     readonly servers: Servers,
     readonly client: ClientName,
+    readonly waitsAt?: readonly Master[],
   ) {
-    const contender = contenderOf(servers, client);
-    super(accessOf(servers, client), contender.name);
+    const plain = contenderOf(servers, client);
+    const contender = waitsAt ? withWait(plain) : plain;
+    super({ ...accessOf(servers, client), waitsAt }, contender.name);
     this.contender = contender;
     context.defer(() => this.close());
   }

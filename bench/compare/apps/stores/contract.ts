@@ -2,6 +2,7 @@
 import type { Store as LimitStore } from 'express-rate-limit';
 import type { Store as SessionStore } from 'express-session';
 import type Keyv from 'keyv';
+import type { Master } from '../../contenders/replica-wait.js';
 
 /** Plain JSON, for the app's process. */
 export type Backend = { readonly kind: 'memory' } | Remote;
@@ -15,8 +16,8 @@ export interface Remote {
   /** Of Redis. The default is node-redis. */
   readonly client?: 'node-redis' | 'ioredis-auto';
   readonly isCluster?: boolean;
-  /** A single Redis confirms session writes and locks with `WAIT 1`. */
-  readonly isWaiting?: true;
+  /** Writes go to these masters of Redis, and are confirmed with `WAIT 1`. */
+  readonly waitsAt?: readonly Master[];
   /** Henge's near cache, or the client-side cache of node-redis on a single Redis. */
   readonly isNear?: true;
 }

@@ -2,17 +2,16 @@
 import type { Cluster, Redis } from 'ioredis';
 import type { Options as LimitOptions, RedisReply } from 'rate-limit-redis';
 import type { RedisClientType, RedisClusterType } from 'redis';
+import { type Master, ReplicaWait, type Waiting } from '../../contenders/replica-wait.js';
 import type { Remote } from './contract.js';
 import { connectIoredis } from './ioredis-client.js';
 import { connectCluster, connectRedis } from './redis-client.js';
-import { ReplicaWait, type Waiting } from './replica-wait.js';
 
 /** In the form of node-redis, which connect-redis expects. */
 export interface Commands {
   get(key: string): Promise<string | null>;
   mGet(keys: string[]): Promise<(string | null)[]>;
   pSetEx(key: string, ttlMs: number, text: string): Promise<unknown>;
-  /** Only sessions and locks use it, which Henge writes at `quorum`. */
   set(key: string, text: string, options: SetOptions): Promise<string | null>;
   expire(key: string, seconds: number): Promise<unknown>;
   scriptLoad(script: string): Promise<string>;
@@ -27,31 +26,45 @@ interface SetOptions {
   readonly expiration: { readonly type: 'EX' | 'PX'; readonly value: number };
 }
 
-/** One for each call in flight, so that no write finds them all blocked. */
-const WAIT_CONNECTIONS = 64;
+export async function openCommands(remote: Remote): Promise<Commands> {
+  const commands = await open(remote);
+  return remote.waitsAt ? { ...commands, ...(await waitingWrites(remote, remote.waitsAt, commands)) } : commands;
+}
 
-export function openCommands(remote: Remote): Promise<Commands> {
+function open(remote: Remote): Promise<Commands> {
   if (remote.client === 'ioredis-auto') return onIoredis(remote);
   return remote.isCluster ? onCluster(remote) : onMaster(remote);
 }
 
-async function openWaits<Connection extends Waiting>(
-  connect: () => Promise<Connection>,
-): Promise<ReplicaWait<Connection>> {
-  return new ReplicaWait(await Promise.all(Array.from({ length: WAIT_CONNECTIONS }, connect)));
+/** The writes that wait. The release of a lock and the renewal of a session do not, in Redis' favour. */
+async function waitingWrites(
+  remote: Remote,
+  masters: readonly Master[],
+  { scriptLoad }: Commands,
+): Promise<Pick<Commands, 'pSetEx' | 'set' | 'limiter'>> {
+  const connect = remote.client === 'ioredis-auto' ? onIoredis : onMaster;
+  const writes = await ReplicaWait.open(masters, (seed) => connect({ ...remote, seeds: [seed], isCluster: false }));
+  const evalSha = (sha: string, key: string, words: string[]) =>
+    writes.run(key, (one) => one.evalSha(sha, { keys: [key], arguments: words }) as Promise<RedisReply>);
+  return {
+    pSetEx: (key, ttlMs, text) => writes.run(key, (one) => one.pSetEx(key, ttlMs, text)),
+    set: (key, text, options) => writes.run(key, (one) => one.set(key, text, options)),
+    limiter: {
+      sendCommandCluster: ({ command: [name, first = '', second = '', key = '', ...rest] }) =>
+        name === 'SCRIPT' ? scriptLoad(second) : evalSha(first, key, rest),
+    },
+  };
 }
 
-async function onMaster(remote: Remote): Promise<Commands> {
+async function onMaster(remote: Remote): Promise<Commands & Waiting> {
   const redis = await connectRedis(remote);
-  const commands: Commands = {
+  return {
     ...singleKeyCommands(redis),
     mGet: (keys) => redis.mGet(keys),
     scriptLoad: (script) => redis.scriptLoad(script),
     limiter: { sendCommand: (...words: string[]) => redis.sendCommand(words) },
+    wait: (replicas, timeoutMs) => redis.wait(replicas, timeoutMs),
   };
-  if (!remote.isWaiting) return commands;
-  const writes = await openWaits(() => connectRedis(remote));
-  return { ...commands, set: (key, text, options) => writes.run((one) => one.set(key, text, options)) };
 }
 
 async function onCluster(remote: Remote): Promise<Commands> {
@@ -82,17 +95,16 @@ function singleKeyCommands(
   };
 }
 
-async function onIoredis(remote: Remote): Promise<Commands> {
+async function onIoredis(remote: Remote): Promise<Commands & Waiting> {
   const redis = await connectIoredis(remote);
   const masters = 'nodes' in redis ? redis.nodes('master') : [redis];
-  const writes = remote.isWaiting && (await openWaits(() => connectIoredis(remote)));
   const scriptLoad = async (script: string): Promise<string> =>
     String((await Promise.all(masters.map((node) => node.script('LOAD', script))))[0]);
   return {
     get: (key) => redis.get(key),
     mGet: (keys) => (remote.isCluster ? Promise.all(keys.map((key) => redis.get(key))) : redis.mget(keys)),
     pSetEx: (key, ttlMs, text) => redis.psetex(key, ttlMs, text),
-    set: (...words) => (writes ? writes.run((one) => setOnIoredis(one, ...words)) : setOnIoredis(redis, ...words)),
+    set: (key, text, options) => setOnIoredis(redis, key, text, options),
     expire: (key, seconds) => redis.expire(key, seconds),
     scriptLoad,
     evalSha: (sha, { keys, arguments: words }) => redis.evalsha(sha, keys.length, ...keys, ...words),
@@ -100,6 +112,7 @@ async function onIoredis(remote: Remote): Promise<Commands> {
       sendCommandCluster: ({ command: [name, first = '', second = '', ...rest] }) =>
         name === 'SCRIPT' ? scriptLoad(second) : (redis.evalsha(first, second, ...rest) as Promise<RedisReply>),
     },
+    wait: (replicas, timeoutMs) => redis.wait(replicas, timeoutMs),
   };
 }
 
