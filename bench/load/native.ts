@@ -54,6 +54,9 @@ export interface ReplayResult {
 /** Options of the generator, named as in bench/native/main.cc. */
 type Options = Readonly<Record<string, string | number>>;
 
+/** The generator's name of a key (bench/native/load.cc). */
+export const keyAt = (index: number): string => `key:${String(index).padStart(16, '0')}`;
+
 /** Sets the keys 0 to `keys` - 1. */
 export async function fill(target: Place, keys: number, more: Options = {}): Promise<void> {
   const { failed } = (await generate('fill', target, { keys, ...more })) as FillResult;

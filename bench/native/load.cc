@@ -13,6 +13,7 @@
 #include <cstdio>
 #include <cstring>
 #include <ctime>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -58,27 +59,34 @@ class Random {
   uint64_t state_;
 };
 
-std::vector<std::array<char, KEY_BYTES>> makeKeys(size_t count) {
-  std::vector<std::array<char, KEY_BYTES>> keys(count);
-  for (size_t index = 0; index < count; index++) {
+using Key = std::array<char, KEY_BYTES>;
+
+// The keys of each port.
+std::map<int, std::vector<Key>> makeKeys(const LoadOptions& options) {
+  std::map<int, std::vector<Key>> keys;
+  for (size_t index = 0; index < options.keys; index++) {
     char text[KEY_BYTES + 8];
     std::snprintf(text, sizeof text, "key:%016zu", index);
-    std::memcpy(keys[index].data(), text, KEY_BYTES);
+    const int port = options.ports.empty() ? options.port : options.ports[index];
+    std::memcpy(keys[port].emplace_back().data(), text, KEY_BYTES);
   }
   return keys;
 }
 
 struct Place {
-  size_t key = 0;
+  const Key* key = nullptr;
   uint64_t sentNs = 0;
 };
 
 struct Connection {
-  Connection(const LoadOptions& options, const Dialect& dialect)
-      : socket(options.host, options.port, dialect, false, options.certificates, options.connections > FEW_CONNECTIONS),
+  Connection(const LoadOptions& options, const Dialect& dialect, int port, const std::vector<Key>& keysOfPort)
+      : socket(options.host, port, dialect, false, options.certificates, options.connections > FEW_CONNECTIONS),
+        keys(keysOfPort),
         places(options.depth) {}
 
   Socket socket;
+  const std::vector<Key>& keys;
+  size_t nextToFill = 0;
   std::vector<Place> places;
   size_t oldest = 0;  // ordered dialects: the place of the next response
   std::string out;
@@ -88,14 +96,10 @@ struct Connection {
 class Load {
  public:
   Load(const Dialect& dialect, const LoadOptions& options)
-      : dialect_(dialect), options_(options), keys_(makeKeys(options.keys)), value_(options.valueBytes, 'v') {
+      : dialect_(dialect), options_(options), keys_(makeKeys(options)), value_(options.valueBytes, 'v') {
     poll_ = epoll_create1(0);
-    for (size_t index = 0; index < options.connections; index++) {
-      connections_.push_back(std::make_unique<Connection>(options, dialect));
-      epoll_event event{};
-      event.events = EPOLLIN;
-      event.data.ptr = connections_.back().get();
-      epoll_ctl(poll_, EPOLL_CTL_ADD, connections_.back()->socket.descriptor(), &event);
+    for (const auto& [port, keys] : keys_) {
+      for (size_t index = 0; index < options.connections; index++) connect(port, keys);
     }
   }
 
@@ -136,6 +140,14 @@ class Load {
 
  private:
   static unsigned long long big(uint64_t number) { return static_cast<unsigned long long>(number); }
+
+  void connect(int port, const std::vector<Key>& keys) {
+    connections_.push_back(std::make_unique<Connection>(options_, dialect_, port, keys));
+    epoll_event event{};
+    event.events = EPOLLIN;
+    event.data.ptr = connections_.back().get();
+    epoll_ctl(poll_, EPOLL_CTL_ADD, connections_.back()->socket.descriptor(), &event);
+  }
 
   void iterate() {
     epoll_event events[EVENTS_MAX];
@@ -190,14 +202,15 @@ class Load {
   bool isRight(const Place& place, const Reply& reply) const {
     if (reply.outcome != Outcome::HIT) return reply.outcome != Outcome::FAILED;
     return reply.bytes.size() == options_.valueBytes &&
-           std::memcmp(reply.bytes.data(), keys_[place.key].data(), KEY_BYTES) == 0;
+           std::memcmp(reply.bytes.data(), place.key->data(), KEY_BYTES) == 0;
   }
 
   void request(Connection& connection, size_t place) {
-    if (isFilling_ ? nextToFill_ == options_.keys : nowNs_ >= endNs_) return;
-    const size_t key = isFilling_ ? nextToFill_++ : random_.below(options_.keys);
-    connection.places[place] = {key, nowNs_};
-    const std::string_view name(keys_[key].data(), KEY_BYTES);
+    const size_t keys = connection.keys.size();
+    if (isFilling_ ? connection.nextToFill == keys : nowNs_ >= endNs_) return;
+    const Key& key = connection.keys[isFilling_ ? connection.nextToFill++ : random_.below(keys)];
+    connection.places[place] = {&key, nowNs_};
+    const std::string_view name(key.data(), KEY_BYTES);
     const uint32_t id = idOf(place);
     if (isFilling_ || random_.happens(options_.setShare)) {
       value_.replace(0, KEY_BYTES, name);
@@ -229,14 +242,13 @@ class Load {
 
   const Dialect& dialect_;
   const LoadOptions& options_;
-  const std::vector<std::array<char, KEY_BYTES>> keys_;
+  const std::map<int, std::vector<Key>> keys_;
   std::string value_;
   Random random_{options_.seed};
   std::vector<std::unique_ptr<Connection>> connections_;
   int poll_ = -1;
 
   bool isFilling_ = false;
-  size_t nextToFill_ = 0;
   uint32_t generation_ = 0;
   uint64_t startNs_ = 0;
   uint64_t measuredFromNs_ = 0;

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "../../native/tls/certificates.h"
 #include "dialect.h"
@@ -13,6 +14,9 @@ namespace henge::bench {
 struct LoadOptions {
   std::string host = "127.0.0.1";
   int port = 0;
+  // The port of each key, for a cluster. Empty: all keys go to `port`.
+  std::vector<int> ports;
+  // To each port.
   size_t connections = 50;
   size_t depth = 1;
   size_t keys = 100'000;
@@ -25,7 +29,7 @@ struct LoadOptions {
   const Certificates* certificates = nullptr;
 };
 
-// Sets every key once, 64 in flight. Prints a line of JSON: operations, seconds, failed.
+// Sets every key once, 64 in flight to each port. Prints a line of JSON: operations, seconds, failed.
 void fill(const Dialect& dialect, const LoadOptions& options);
 
 // Gets and sets at random for the given time. Prints a line of JSON: the results after the warm-up, with latencies in

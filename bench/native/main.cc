@@ -4,9 +4,12 @@
 //
 // load and fill: --host --connections --depth --keys --value-bytes --set-share --warm-up --seconds --seed
 //                --tls-cert --tls-key --tls-ca
+//                --ports FILE, with the port of each key on a line
 // replay: --host --file
 
 #include <cstdlib>
+#include <fstream>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <string>
@@ -64,6 +67,13 @@ LoadOptions loadOptions(const Options& given) {
   given.take("warm-up", &options.warmUpSeconds);
   given.take("seconds", &options.seconds);
   given.take("seed", &options.seed);
+  std::string portsFile;
+  given.take("ports", &portsFile);
+  if (!portsFile.empty()) {
+    std::ifstream lines(portsFile);
+    options.ports.assign(std::istream_iterator<int>(lines), {});
+    if (options.ports.size() != options.keys) fail("--ports needs a file with one port for each key");
+  }
   if (options.depth == 0 || options.keys == 0) fail("--depth and --keys are at least 1");
   if (options.valueBytes < 20) fail("--value-bytes is at least 20: a value begins with its key");
   return options;

@@ -26,10 +26,6 @@ export interface Load {
   readonly keys?: number;
   /** The path of redis-benchmark; by default it is found on PATH. */
   readonly generator?: string;
-  /** CONNECTIONS by default. */
-  readonly connections?: number;
-  /** Begins each key of a `set` or a `get`. */
-  readonly prefix?: string;
 }
 
 export interface Round {
@@ -77,11 +73,10 @@ export async function match(
 
 /** redis-benchmark ends with an error if a reply is one. */
 export async function runRound({ address, servers }: Side, load: Load, requests: number): Promise<Round> {
-  const { test, depth, keys, generator = 'redis-benchmark', connections = CONNECTIONS, prefix } = load;
+  const { test, depth, keys, generator = 'redis-benchmark' } = load;
   const [host = '', port = ''] = address.split(':');
-  const shape = ['-c', connections, '-P', depth, '-n', requests, ...(keys ? ['-r', keys] : [])].map(String);
-  const rest = prefix === undefined ? load.words : [`${prefix}:__rand_int__`, ...(test === 'set' ? ['xxx'] : [])];
-  const what = rest === undefined ? ['-t', test] : [test, ...rest];
+  const shape = ['-c', CONNECTIONS, '-P', depth, '-n', requests, ...(keys ? ['-r', keys] : [])].map(String);
+  const what = load.words === undefined ? ['-t', test] : [test, ...load.words];
   const [program, ...words] = loadCommand([generator, '-h', host, '-p', port, ...shape, '--csv', ...what]);
   const cpuBefore = servers.cpuSeconds();
   const { stdout } = await promisify(execFile)(program, words);

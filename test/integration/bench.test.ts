@@ -150,7 +150,10 @@ describe('the compiled harness', () => {
           report.cases.find(({ id }) => id === `sessions/${shape}/${metric}`)?.rounds ?? {},
         );
         const counts = rounds.map(([id, values]) => [id.split('/')[0], values.length]);
-        expect(counts).toEqual(['henge', ...peers].map((product) => [product, 3]));
+        // With a replica, each peer runs a second time with WAIT.
+        const products = ['henge', ...peers.flatMap((peer) => (shape === '1x1' ? [peer] : [peer, peer]))];
+        expect(counts).toEqual(products.map((product) => [product, 3]));
+        expect(rounds.filter(([id]) => id.endsWith('/wait'))).toHaveLength(shape === '1x1' ? 0 : peers.length);
       }
     }
     expect(new Set(report.curves.map(({ kind }) => kind))).toEqual(new Set(['percentiles', 'load']));
@@ -167,8 +170,9 @@ describe('the compiled harness', () => {
     const { report } = await compare(others.map(({ name }) => name));
 
     const ids = ['kill/failedReads', 'join/duration', 'join/p99', 'sessions/memory', 'connections/rate', 'http/rate'];
-    if (!missing.includes('redis')) ids.push('forwarding/get', 'spread/get');
+    if (!missing.includes('redis')) ids.push('forwarding/get');
     ids.push('silence/failedReads', 'silence/resume', 'silence/staleRows', 'join/p99ToControl', 'join-large/duration');
+    ids.push('spread/set', 'spread/get');
     const obstacle = obstacleToShaping();
     if (obstacle === undefined) ids.push('slow/p99', 'slow/recovery', 'slow/readRecovery', 'slow/extraReads');
     else expect(report.notes).toContain(`A slow node was not measured: ${obstacle}.`);
@@ -185,10 +189,8 @@ describe('the compiled harness', () => {
     const { report } = await compare(['goodput']);
 
     const peer = PEERS.filter((name) => name !== 'memcached' && !missing.includes(name)).slice(0, 1);
-    const sides = [
-      'henge/3x2',
-      ...peer.flatMap((name) => ['long', 'short'].map((length) => `${name}/node-redis/3x2/${length}-queue`)),
-    ];
+    const queues = ['long-queue', 'short-queue', 'long-queue/wait', 'short-queue/wait'];
+    const sides = ['henge/3x2', ...peer.flatMap((name) => queues.map((queue) => `${name}/node-redis/3x2/${queue}`))];
     const ids = ['reads', 'writes', 'lag'].map((kind) => [0.5, 1, 2, 5].map((times) => `goodput/${kind}/${times}x`));
     expect(report.cases.map(({ id, rounds }) => [id, Object.keys(rounds)])).toEqual(
       ids.flat().map((id) => [id, sides]),
@@ -210,7 +212,7 @@ describe('the compiled harness', () => {
     expect(report.cases.some(({ rounds }) => rounds['henge/3x2']?.some(Boolean))).toBe(true);
   });
 
-  const CALLS = ['get', 'hit', 'miss', 'taggedHit', 'taggedMiss', 'list'];
+  const CALLS = ['get', 'set', 'hit', 'miss', 'taggedHit', 'taggedMiss', 'list'];
   const WORKLOADS = {
     calls: [...CALLS, 'sessionRead', 'sessionRenewal', 'sessionWrite', 'limiter', 'keyv', 'lock'].map(
       (call) => `/${call}`,
@@ -251,7 +253,8 @@ describe('the compiled harness', () => {
         if (!isDeployed) return ['node-redis/1x1/app'];
         if (/near/.test(workload)) return ['node-redis/1x2/app'];
         const clients = /keyv/.test(workload) ? ['node-redis'] : ['node-redis', 'ioredis-auto'];
-        const shapes = ['1x2/app', '3x2/app', ...(/sessionWrite|lock/.test(workload) ? ['1x2/app/wait'] : [])];
+        const waiting = /set|sessionWrite|limiter|lock/.test(workload) ? ['1x2/app/wait', '3x2/app/wait'] : [];
+        const shapes = ['1x2/app', '3x2/app', ...waiting];
         return shapes.flatMap((shape) => clients.map((client) => `${client}/${shape}`));
       };
       const deployedOnly = { calls: ['/near'], express: ['/bursts', '/near'], next: [] };

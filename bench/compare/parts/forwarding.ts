@@ -61,7 +61,7 @@ export const forwardingPart: Part = {
 };
 
 /** The path of redis-benchmark. */
-export function findGenerator(): string | undefined {
+function findGenerator(): string | undefined {
   const redis = findProgram('redis');
   const generator = redis && join(dirname(redis.server), 'redis-benchmark');
   return generator !== undefined && existsSync(generator) ? generator : undefined;
