@@ -44,7 +44,7 @@ export const pacedExpressApp: App = {
     const plain = await withApps(context, { stage, sides: stage.sides, visitors: CROWD }, async (apps) => {
       const runners = apps.map(inBursts);
       const crowd = { warmUpCalls: size.warmUpCalls / 3, roundMs: size.roundMs * CROWD_ROUND_FACTOR };
-      const full = { noun: 'request', inFlight: CROWD, size: crowd, runners, skipsLatency: true } as const;
+      const full = { noun: 'request', inFlight: CROWD, size: crowd, runners, isCapacity: true } as const;
       return [
         ...(await raceApps(shareOf(context, 0.4), stage, {
           ...paced,

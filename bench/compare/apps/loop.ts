@@ -18,6 +18,28 @@ type Operation = (lane: number) => Promise<Outcome>;
 /** Only a timer starts paced calls. If responses did too, a side with more packets would start them more evenly. */
 const TICK_MS = 1;
 
+/** A loop is repeated if the app used less of its core. Most loops of a side that can fill it are near 0.95. */
+const FULL_SHARE = 0.9;
+const FULL_TRIES_MAX = 5;
+
+export const busyOf = ({ cpuUsPerCall, perSecond }: Run): number => (cpuUsPerCall * perSecond) / 1e6;
+
+/**
+ * Repeats a loop until the app's core was full, and resolves to the fullest try, whatever its rate.
+ *
+ * The servers, the network and the visitors share a core, and a loop that waits for it measures that core. This harms
+ * clients unequally. Once its app has time to spare, node-redis writes to a cluster in small batches. Five times the
+ * packets then keep the shared core full until the loop ends, while ioredis has only one batch in flight.
+ */
+export async function onFullCore(run: () => Promise<Run>): Promise<Run> {
+  let fullest = await run();
+  for (let tries = 1; tries < FULL_TRIES_MAX && busyOf(fullest) < FULL_SHARE; tries++) {
+    const next = await run();
+    if (busyOf(next) > busyOf(fullest)) fullest = next;
+  }
+  return fullest;
+}
+
 /** Rejects with the error of the first call that fails. `name` is for the error message. */
 export async function runLoop(name: string, loop: Loop, operation: Operation): Promise<Run> {
   const result = await (loop.rate === undefined

@@ -5,7 +5,7 @@ import { ofLoad, percentile } from '../../percentiles.js';
 import type { CompareContext } from '../part.js';
 import { contest, type Figure } from '../parts/contest.js';
 import { warmUp } from '../warm-up.js';
-import type { Loop, Run } from './loop.js';
+import { busyOf, type Loop, onFullCore, type Run } from './loop.js';
 import type { Stage } from './stage.js';
 
 export interface Runner {
@@ -27,8 +27,8 @@ export interface Order {
   readonly inFlight: number;
   /** Offers each side this load, instead of as much as it takes. */
   readonly pace?: Required<Pick<Loop, 'rate' | 'inFlight'>>;
-  /** Measures no single caller beside a deployment's closed loop. */
-  readonly skipsLatency?: boolean;
+  /** Only rounds that fill the app's core count, and no single caller is measured beside them. */
+  readonly isCapacity?: boolean;
   readonly size: Size;
   /** Henge first. */
   readonly runners: readonly Runner[];
@@ -53,7 +53,7 @@ export function bySize<T>({ isTiny, isQuick }: CompareContext, sizes: Readonly<R
 export async function raceApps(context: CompareContext, stage: Stage, order: Order): Promise<Case[]> {
   const { workload, noun, inFlight, pace, size, runners } = order;
   const isDeployed = stage.form === 'deployed';
-  const hasLatency = isDeployed && !order.skipsLatency;
+  const hasLatency = isDeployed && !order.isCapacity;
   const label = isDeployed ? `${order.label}, deployed` : order.label;
   const closed = { durationMs: size.roundMs, inFlight };
   context.progress(`${label}: warm-up`);
@@ -64,7 +64,8 @@ export async function raceApps(context: CompareContext, stage: Stage, order: Ord
   const entrants = runners.map(({ contender, run }) => ({
     contender,
     async play(): Promise<Round> {
-      const loaded = await withCalls(run, { ...closed, ...pace });
+      const load = () => withCalls(run, { ...closed, ...pace });
+      const loaded = await (order.isCapacity ? onFullCore(load) : load());
       if (pace !== undefined) return { loaded, timed: loaded };
       const single = { durationMs: size.roundMs * ALONE_SHARE, inFlight: 1 };
       return { loaded, timed: hasLatency ? await withCalls(run, single) : undefined };
@@ -82,7 +83,7 @@ const throughput = (noun: Order['noun']): Figure<Round> => ({
   unit: `${noun}s/s`,
   better: 'higher',
   of: ({ loaded }) => loaded.perSecond,
-  busyOf: ({ loaded }) => (loaded.cpuUsPerCall * loaded.perSecond) / 1e6,
+  busyOf: ({ loaded }) => busyOf(loaded),
 });
 
 const appCpu = (noun: Order['noun']): Figure<Round> => ({

@@ -1,7 +1,7 @@
 /** What the loads of `compare` count: paced calls, stale rows, and the time until writes resume. */
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import { runLoop } from '../../../bench/compare/apps/loop.js';
+import { onFullCore, type Run, runLoop } from '../../../bench/compare/apps/loop.js';
 import { CallLog } from '../../../bench/load/call-log.js';
 import { Invalidations } from '../../../bench/load/invalidations.js';
 import { Latencies } from '../../../src/bench/load/index.js';
@@ -16,6 +16,17 @@ test('a paced loop offers its rate, times each call, and never gives a lane to t
     return 'hit';
   });
   expect([run.calls, Latencies.of([run.histograms.reads]).count]).toEqual([100, 100]);
+});
+
+test.each([
+  ['the first try that fills the core', [0.5, 0.8, 0.91, 0.99], 0.91, 3],
+  ['the fullest of five tries, if none does', [0.5, 0.8, 0.6, 0.7, 0.6, 0.99], 0.8, 5],
+])('a round of capacity is %s, whatever its rate', async (_, shares, chosen, tries) => {
+  const runs = shares.map((share, at) => ({ perSecond: 1_000 / (at + 1), cpuUsPerCall: 1_000 * (at + 1) * share }));
+  const left = [...runs];
+  const run = vi.fn(async () => left.shift() as Run);
+  expect(await onFullCore(run)).toBe(runs[shares.indexOf(chosen)]);
+  expect(run).toHaveBeenCalledTimes(tries);
 });
 
 test('a row is stale if it outlives its delete, whether or not that failed', async () => {
