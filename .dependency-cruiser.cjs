@@ -123,12 +123,12 @@ module.exports = {
       comment: "An adapter uses what an app can: the client's public API and Node's own modules, and no package.",
       severity: 'error',
       from: { path: '^src/adapters/' },
-      // The four single files know nothing of the client. client/environment.ts makes its public options.
+      // The four single files and shapes.ts know nothing of the client. client/environment.ts makes its public options.
       // write-marks.ts names the options that keep sessions and markers safe when a write fails or meets an old node.
       to: {
         pathNot: [
           '^src/client/environment\\.ts$',
-          '^src/client/base/write-marks\\.ts$',
+          '^src/client/base/(write-marks|shapes)\\.ts$',
           '^src/(adapters/|next-journal/|index\\.ts$|(client/base/(linked-map|real-time)|protocol/(backoff|failure))\\.ts$)',
         ],
         dependencyTypesNot: ['core'],

@@ -4,7 +4,9 @@
  * No write can undo a logout that absent nodes hold. A write that rests on a read has a condition, so a node stores it
  * provisionally (native/store/provisional.h). Only new sessions and logouts may be written without one.
  */
+
 import { uptimeMs } from '../../client/base/real-time.js';
+import { BLANK, keepShape } from '../../client/base/shapes.js';
 import { HengeError } from '../../index.js';
 
 /**
@@ -33,6 +35,8 @@ export class WriteDeadline {
     return Math.max(wholeMs - Math.floor(uptimeMs() - this.#beganAt), Math.min(wholeMs, REQUEST_MS_MIN));
   }
 }
+
+keepShape(new WriteDeadline(BLANK));
 
 /** One attempt at a write. `mayHaveRun`: an earlier one failed with `maybeApplied`. */
 export type Attempt<T> = (deadline: WriteDeadline, mayHaveRun: boolean) => Promise<T>;

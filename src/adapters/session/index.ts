@@ -2,6 +2,7 @@
  * `henge/session`: a store for express-session and @fastify/session. It imports neither. This file speaks their
  * language of callbacks and session objects; records.ts keeps the sessions.
  */
+import { keepShape } from '../../client/base/shapes.js';
 import { HengeError, type Keyspace } from '../../index.js';
 import { type ClientSource, Connection } from '../base/connection.js';
 import { Emitter } from '../base/emitter.js';
@@ -61,6 +62,8 @@ class LoadHistory implements History {
     this.expiry = loaded?.expiry;
   }
 }
+
+keepShape(new LoadHistory('', undefined));
 
 const EXPRESS_SESSION = { name: 'express-session', from: '1.17.0', below: '2.0.0' };
 const FASTIFY_SESSION = { name: '@fastify/session', from: '10.0.0', below: '12.0.0' };

@@ -16,6 +16,7 @@
  */
 
 import { LinkedMap } from '../../client/base/linked-map.js';
+import { BLANK, keepShape } from '../../client/base/shapes.js';
 import { KEEPS_OLD, MUST_LAST } from '../../client/base/write-marks.js';
 import { type Henge, HengeError, type Keyspace, type Version } from '../../index.js';
 import { failoverMsOf } from '../base/connection.js';
@@ -75,6 +76,9 @@ export class Loaded {
     if (this.expiry !== cookieExpiry) (data.cookie as { expires: unknown }).expires = formatDate(this.expiry as number);
   }
 }
+
+keepShape(new Stored(BLANK, BLANK, 0));
+keepShape(new Loaded(BLANK, {}, undefined));
 
 /** What a renewal gives a session. */
 export interface Renewal {
@@ -465,6 +469,8 @@ function replacing(stored: Stored | undefined, deadlineMs: number, mustLast = tr
   else options.ifVersion = stored.version;
   return options;
 }
+
+keepShape(replacing(BLANK, 0));
 
 function isSession(stored: Stored | undefined): stored is Stored {
   return stored !== undefined && stored.value !== TOMBSTONE;

@@ -12,6 +12,7 @@
 
 import { SteadyClock } from './clock.js';
 import { HengeError } from './errors.js';
+import { updateShapes } from './shapes.js';
 import { clearTimeout, eventLoop, setTimeout } from './timers.js';
 
 /** Pause between checks of the deadlines, and so their precision. */
@@ -79,6 +80,7 @@ export class Deadlines {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     this.steady.tick(false);
+    updateShapes();
   }
 
   /** The time that a call has for a further request; 0 or less if it has none. */

@@ -20,6 +20,7 @@ import {
   type Version,
 } from '../../protocol/index.js';
 import type { Key } from '../base/key.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import type { Doubt } from './doubt.js';
 import { type Destination, requestError } from './request-error.js';
 import type { ValueSizes } from './value-sizes.js';
@@ -129,6 +130,8 @@ export class Bulk {
     readonly size = Number.POSITIVE_INFINITY,
   ) {}
 }
+
+keepShape(new Bulk(false));
 
 /** A request's standing with the window of its pipeline. */
 export interface Pacing {
@@ -620,3 +623,5 @@ export class Call {
     this.start = 0;
   }
 }
+
+keepShape(new Call({ opcode: 0, resultKind: 0, decoder: undefined, marks: 0 }, 0, new FrameBuffer(0), BLANK, BLANK));

@@ -4,6 +4,7 @@ import { types } from 'node:util';
 import { shown } from '../base/arguments.js';
 import { wrongArgument } from '../base/errors.js';
 import type { Key } from '../base/key.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import { idOf } from './ids.js';
 import { type BatchLoader, LoaderContext } from './loader.js';
 import { type LoaderRun, type Runner, runLoader } from './loader-run.js';
@@ -103,6 +104,8 @@ export class Batch implements Runner {
     this.#first.loaderEnded(run);
   }
 }
+
+keepShape(new Batch(BLANK, [BLANK]));
 
 /** A DataLoader gives an Error for a key that has failed. */
 function settle({ resolve, reject }: Member, value: unknown): void {

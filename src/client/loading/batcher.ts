@@ -10,6 +10,7 @@
  */
 
 import type { Key } from '../base/key.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import { eventLoop, setTimeout } from '../base/timers.js';
 import { Batch, type Batched, type Member } from './batch.js';
 import type { BatchLoader } from './loader.js';
@@ -136,3 +137,5 @@ export class Batcher {
     this.#pause = this.#endPause = undefined;
   }
 }
+
+keepShape(new BatchEntry(new Batcher(BLANK, 0), '', 0));

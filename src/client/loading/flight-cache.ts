@@ -4,6 +4,7 @@ import { Encoding, isProvisional, type Version } from '../../protocol/index.js';
 import { ackFlags, parseProtect, readFlags } from '../base/call-options.js';
 import { HengeError } from '../base/errors.js';
 import type { Key } from '../base/key.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import { type Encoded, isRedisCollection, withFreshness } from '../codec/codec.js';
 import { readEnvelope, type Tagging, withEnvelope } from '../codec/envelope.js';
 import { isForNear } from '../near/near.js';
@@ -96,9 +97,7 @@ export class FlightCache {
 
   /** A later read of an open call, from the leader. All callers of a flight may get its value. */
   again(task: Task, markers: TagRead[] | undefined): Promise<Judged> {
-    const { deadlineMs, tags, bulks } = task;
-    const options = { read: 'primary', deadlineMs, tags, uncounted: true } as const;
-    const found = this.validated(task, this.#read(task, options, true, markers, bulks?.next('read')));
+    const found = this.validated(task, this.#read(task, laterRead(task), true, markers, task.bulks?.next('read')));
     return found.catch((error) => (isUndecodable(error) ? UNUSABLE : Promise.reject(error)));
   }
 
@@ -208,6 +207,11 @@ export class FlightCache {
     return { deadlineMs, level, if: condition, supersedes, isLocal: true, isOrdered: true, bulk: bulks?.next('write') };
   }
 }
+
+const laterRead = ({ deadlineMs, tags }: Task): GetOptions => ({ read: 'primary', deadlineMs, tags, uncounted: true });
+
+// Later reads are rare, and the code of every hit has seen their options.
+keepShape(laterRead(BLANK));
 
 function withTags({ encoding, bytes }: Encoded, { scope, moments, tags }: Tagging): Encoded {
   const envelope = { scopeBytes: Buffer.byteLength(scope), moments, tags, encoding };

@@ -13,6 +13,7 @@ import { abortable } from '../base/abort.js';
 import { closedError, HengeError, type HengeErrorCode } from '../base/errors.js';
 import type { Key } from '../base/key.js';
 import { appNow } from '../base/moment.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import { performance, setTimeout } from '../base/timers.js';
 import { youngList } from '../base/young.js';
 import type { Judged } from '../reading/value-resolver.js';
@@ -75,6 +76,8 @@ export class KeyRead {
     readonly markers?: TagRead[],
   ) {}
 }
+
+keepShape(new KeyRead(0));
 
 /** The value, or the error of a read. Each caller handles that by its own `onCacheError`. */
 export type Outcome = Filled | { readonly cacheError: unknown };
@@ -535,3 +538,6 @@ export const pause = (ms: number, keepsProcess = true): Promise<void> =>
     const timer = setTimeout(resolve, ms);
     if (!keepsProcess) timer.unref();
   });
+
+// It waits for `previous` for ever, and keeps a Load too.
+keepShape(new Flight(BLANK, BLANK, { isImpatient: false, previous: { outcome: BLANK } as never }));

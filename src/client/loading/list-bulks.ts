@@ -1,5 +1,6 @@
 /** Makes the requests of a long list keep to their connections' windows, like those of getMany and setMany. */
 
+import { keepShape } from '../base/shapes.js';
 import { Bulk } from '../requests/cluster.js';
 
 /** Requests of one step have similar sizes. */
@@ -20,3 +21,5 @@ export class ListBulks {
     return this.#bulks[step];
   }
 }
+
+keepShape(new ListBulks(false));

@@ -11,6 +11,7 @@ import { resultOf } from '../base/background.js';
 import { ackFlags } from '../base/call-options.js';
 import { wrongArgument } from '../base/errors.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import type { ReadNote } from '../reading/counts.js';
 import { BatchEntry, Batcher } from './batcher.js';
 import type { Flights, KeyListener } from './flights.js';
@@ -153,6 +154,8 @@ export class ListLoad implements KeyListener {
     }
   }
 }
+
+keepShape(new ListLoad(BLANK, { keys: [], options: {} } as never));
 
 /** The caller may reuse its buffer. */
 const copyOf = (key: Key): Key => (Buffer.isBuffer(key) ? Buffer.from(key) : key.slice());

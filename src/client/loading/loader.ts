@@ -2,6 +2,7 @@
 
 import type { Key } from '../base/key.js';
 import { LazySignal } from '../base/lazy-signal.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 
 /**
  * Loads a value from its origin. `signal` fires when no caller is waiting any more, or when the loader takes too long.
@@ -29,3 +30,5 @@ export class LoaderContext extends LazySignal {
     super(source);
   }
 }
+
+keepShape(new LoaderContext(BLANK, BLANK));

@@ -16,6 +16,7 @@ import {
 import { deprecate } from '../base/deprecation.js';
 import { wrongArgument } from '../base/errors.js';
 import type { Key } from '../base/key.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import { parseDeadline, parseDuration, parseTtl, type Ttl } from '../base/times.js';
 import type { ValueSettings } from '../codec/codec.js';
 import type { ReadNote } from '../reading/counts.js';
@@ -162,6 +163,8 @@ export class Task {
     this.bulks = common.bulks;
   }
 }
+
+keepShape(new Task(BLANK, '', undefined));
 
 export const GET_OR_SET_OPTIONS: Names<GetOrSetOptions> = {
   ...CALL_OPTIONS,

@@ -8,6 +8,7 @@
 
 import { Status, type Version } from '../../protocol/index.js';
 import { HengeError } from '../base/errors.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import { Level, type Write } from '../requests/cluster.js';
 import type { LockHolder, LockSettings } from './options.js';
 import { type LockParts, readText } from './store.js';
@@ -172,6 +173,8 @@ export class Acquisition {
     return recordOf(text).id === this.id;
   }
 }
+
+keepShape(new Acquisition(BLANK, '', '', BLANK));
 
 const overtaken = (): HengeError => new HengeError('NOT_READY', 'an earlier write of the lock arrived late');
 

@@ -1,5 +1,6 @@
 /** What this client is doing for each lock. A free lock has one entry from its call until its release has ended. */
 
+import { keepShape } from '../base/shapes.js';
 import type { LockLease } from './lease.js';
 import type { Caller, WaitList } from './wait-list.js';
 
@@ -29,3 +30,5 @@ export class LockEntries extends Map<string, LockEntry> {
     if (trying === undefined && list === undefined && leases.length + tasks === 0) this.delete(key);
   }
 }
+
+keepShape(new LockEntry(''));

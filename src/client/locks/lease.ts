@@ -10,6 +10,7 @@ import { setMaxListeners } from 'node:events';
 import type { Version } from '../../protocol/index.js';
 import { afterReading } from '../base/clock.js';
 import { HengeError } from '../base/errors.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import { eventLoop } from '../base/timers.js';
 import { type Acquisition, type Grant, TRUSTED_SHARE } from './acquisition.js';
 import type { Clock, LockEnvironment } from './environment.js';
@@ -208,3 +209,5 @@ export class LockLease {
     return new HengeError('LOCK_LOST', 'the lock was lost: the cluster does not have it any more', { key: this.name });
   }
 }
+
+keepShape(new LockLease(BLANK, '', BLANK, BLANK, false));

@@ -5,6 +5,7 @@ import { checkOptions, shown } from '../base/arguments.js';
 import type { WaitUntil } from '../base/background.js';
 import { wrongArgument } from '../base/errors.js';
 import { isReserved } from '../base/reserved.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import { durationMsOf, type Ttl } from '../base/times.js';
 
 /** Options of `withLock` and `lock`. */
@@ -95,6 +96,8 @@ export class LockSettings {
     return this.#waitMs ?? Math.ceil(2 * defaultLockTtlMs(this.cluster.failoverMs));
   }
 }
+
+keepShape(new LockSettings(BLANK, undefined));
 
 function parseLockTtl(ttl: unknown): number {
   const ms = durationMsOf(ttl);

@@ -6,6 +6,7 @@
 
 import { joinKeys, type Key } from '../base/key.js';
 import { runningHashOf } from '../base/key-hash.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import type { Bulk } from '../calls/call.js';
 import type { CallTime } from './call-time.js';
 import { idOf } from './key-table.js';
@@ -256,6 +257,8 @@ export class BulkList<I = unknown, R = unknown> implements ItemList {
     }
   }
 }
+
+keepShape(new BulkList(BLANK, BLANK, 0, 0));
 
 /** The caller may reuse its buffer. */
 const ownKey = (key: unknown): unknown => (key instanceof Uint8Array ? Buffer.from(key) : key);

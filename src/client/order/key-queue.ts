@@ -11,6 +11,7 @@ import { Opcode, RequestFlag, Status } from '../../protocol/index.js';
 import { abortError } from '../base/abort.js';
 import { rejectLater } from '../base/clock.js';
 import { Fifo } from '../base/fifo.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import { type Begun, type Call, Mark } from '../calls/call.js';
 import type { Draft } from '../calls/request.js';
 import { requestError } from '../calls/request-error.js';
@@ -376,3 +377,5 @@ export class KeyQueue extends Debts {
     });
   }
 }
+
+keepShape(new KeyQueue(BLANK, '', 0));

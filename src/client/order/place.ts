@@ -4,6 +4,7 @@
  */
 
 import { Opcode, RequestFlag } from '../../protocol/index.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import { type Call, type CallTracker, Mark, ResultKind } from '../calls/call.js';
 import type { Draft } from '../calls/request.js';
 import type { CallTime } from './call-time.js';
@@ -266,3 +267,5 @@ export class Place implements CallTracker, RequestKind {
     this.deadlineAt = call.deadlineAt;
   }
 }
+
+keepShape(new Place(BLANK, 0, 0, 0));

@@ -11,6 +11,7 @@
 
 import { Opcode, RequestFlag, type Version } from '../../protocol/index.js';
 import { resolveLater } from '../base/clock.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import { type Begun, type Call, type Decoder, Mark, ReadFlag } from '../calls/call.js';
 import { Draft } from '../calls/request.js';
 import { asDegraded, type Lease, missOf, tokenOf } from '../calls/response.js';
@@ -193,5 +194,7 @@ export class ReadBehind {
     return isOwn ? { ...result, isTaken: false } : result;
   }
 }
+
+keepShape(new ReadBehind(BLANK, BLANK, BLANK, BLANK));
 
 const isLease = (result: unknown): result is Lease => (result as Partial<Lease> | undefined)?.isTaken !== undefined;

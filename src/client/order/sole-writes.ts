@@ -4,6 +4,7 @@
  */
 
 import { HengeError } from '../base/errors.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import { type Call, type CallTracker, Mark } from '../calls/call.js';
 import type { Draft } from '../calls/request.js';
 import type { KeyQueue } from './key-queue.js';
@@ -94,3 +95,5 @@ class SoleWrite implements CallTracker {
     this.writes.count--;
   }
 }
+
+keepShape(new SoleWrite(BLANK, 0, BLANK));

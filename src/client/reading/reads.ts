@@ -4,6 +4,7 @@ import { Purpose } from '../../protocol/index.js';
 import { abortable, abortError } from '../base/abort.js';
 import { type CallDefaults, deadlineOf, ENTRY_OPTIONS, GET_OPTIONS, readFlags } from '../base/call-options.js';
 import { checkKey, joinKeys, type Key } from '../base/key.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import { ON_UNUSABLE } from '../base/write-marks.js';
 import { isForNear, type Near } from '../near/near.js';
 import { type Bulk, type Cluster, type Kept, type Lease, purposeOf, ResultKind } from '../requests/cluster.js';
@@ -191,3 +192,6 @@ class GivenTags {
     readonly reads: TagRead[],
   ) {}
 }
+
+keepShape(new OpenRead(BLANK, '', ResultKind.VALUE, undefined));
+keepShape(new GivenTags('', [], []));

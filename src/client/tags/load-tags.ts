@@ -1,5 +1,6 @@
 /** The tags of one run of a loader: those of the call, those that the loader adds, and the moment before it began. */
 
+import { BLANK, keepShape } from '../base/shapes.js';
 import type { Tagging } from '../codec/envelope.js';
 import type { ClockReading } from './clock.js';
 import { hasToken, type LoadStamp, type StampRequest } from './load-stamps.js';
@@ -139,6 +140,8 @@ export class LoadTags {
     return this.parts.tags.cluster.clock.now + this.request.deadlineMs;
   }
 }
+
+keepShape(new LoadTags(BLANK, BLANK, undefined));
 
 const hasMoment = (reading: ClockReading) => 'moment' in reading;
 const isFound = ({ marker, refill }: TagRead): boolean => marker !== undefined && refill === undefined;

@@ -1,6 +1,7 @@
 /** The read of a tag's marker, which refills it if it is missing, and the verdict of such reads on a value. */
 
 import type { Version } from '../../protocol/index.js';
+import { BLANK, keepShape } from '../base/shapes.js';
 import type { Tagging } from '../codec/envelope.js';
 import { type Lease, tokenOf } from '../requests/cluster.js';
 import { type Marker, markerOf } from './markers.js';
@@ -48,6 +49,8 @@ export class MarkerRead {
     return this.responded.then(() => this.#refilled);
   }
 }
+
+keepShape(new MarkerRead('', BLANK, BLANK, BLANK));
 
 const isLease = (found: unknown): found is Lease => typeof found === 'object' && found !== null && 'isTaken' in found;
 

@@ -4,6 +4,7 @@
  * an invalidation that has ended since.
  */
 
+import { BLANK, keepShape } from '../base/shapes.js';
 import type { Sharing } from '../requests/cluster.js';
 
 /** A shared read has the deadline of its first caller, so that of the others may differ by this at most. */
@@ -20,6 +21,8 @@ class Unsent<T> {
     readonly shared: T,
   ) {}
 }
+
+keepShape(new Unsent(0, 0, BLANK, BLANK));
 
 export class UnsentReads<T> implements Sharing {
   #scopes: Map<string, Map<string, Unsent<T>>> | undefined;

@@ -1,6 +1,7 @@
 /** A request's place in the window of one connection, from its arrival until it leaves the pipeline. */
 
 import { Opcode } from '../../../protocol/index.js';
+import { BLANK, keepShape } from '../../base/shapes.js';
 import type { Bulk, Call, Pacing } from '../../calls/call.js';
 import type { ValueSizes } from '../../calls/value-sizes.js';
 
@@ -86,3 +87,5 @@ export class Ticket<Lane = unknown> implements Pacing {
       call.deadlineAt = Math.max(call.deadlineAt, progressAt + this.deadlineMs);
   }
 }
+
+keepShape(new Ticket(BLANK, BLANK, 0, BLANK));
