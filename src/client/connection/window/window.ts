@@ -5,8 +5,8 @@
  *   call ──▶ its lane has room? ──▶ the pipeline's batch
  *                 └ no ──▶ waits in the lane ──▶ a response makes room, or it is shed (lane.ts)
  *
- * Every call keeps to the window of its lane (window-size.ts), so a job holds up no call of another kind. A ticket adds
- * an eighth to the processor time of a small call. So while nothing waits, one ticket stands for several such calls.
+ * Every call keeps to the window of its lane (window-size.ts), so a job holds up no call of another kind. A ticket doubles
+ * the processor time of a small call. So while nothing waits, one ticket stands for several such calls.
  */
 
 import { isKeyed, Opcode } from '../../../protocol/index.js';
@@ -48,8 +48,8 @@ export interface WindowSettings {
   readonly copiesIdOf?: (key: Buffer) => number;
 }
 
-/** What may go without a ticket between two calls that have one. */
-const UNMEASURED = { calls: 15, bytes: 16 * 1_024 };
+/** What may go without a ticket between two calls that have one. Within `burstMs` only the bytes count. */
+const UNMEASURED = { calls: 15, bytes: 16 * 1_024, burstMs: 1 };
 /** A shorter silence says nothing, and a longer one fails usual calls anyway. */
 const SILENCE_MS = { min: 100, max: 1_000 };
 /** Bytes that count as progress. A smaller bulk call that never waits keeps its first deadline. */
@@ -71,6 +71,8 @@ export class Window {
   /** The calls since the last ticket. */
   #unmeasuredCalls = 0;
   #unmeasuredBytes = 0;
+  /** The steady time of the last ticket. */
+  #measuredAt = Number.NEGATIVE_INFINITY;
   /** When the latest request that has a result was sent, on the steady clock. */
   #passedAt = Number.NEGATIVE_INFINITY;
   #sweepAt = 0;
@@ -93,12 +95,18 @@ export class Window {
    * part of the deadline that the call has spent in its key's queue.
    */
   admit(call: Call, bulk: Bulk | undefined, deadlineMs: number, steadyMs: number, queuedMs = 0): boolean {
-    if (this.#needsNoTicket(call, bulk, steadyMs) || !isKeyed(call.opcode) || this.#isExiting) return true;
+    return this.#needsNoTicket(call, bulk, steadyMs) || this.#admitMeasured(call, bulk, deadlineMs, steadyMs, queuedMs);
+  }
+
+  /** Kept apart, so that V8 can inline `admit`. */
+  #admitMeasured(call: Call, bulk: Bulk | undefined, deadlineMs: number, steadyMs: number, queuedMs: number): boolean {
+    if (!isKeyed(call.opcode) || this.#isExiting) return true;
     const ticket = this.#ticketFor(call, bulk, deadlineMs);
     call.pacing = ticket;
     ticket.queuedMs = queuedMs;
     if (this.sender.inFlight > 0) ticket.carried = this.#unmeasuredBytes;
     this.#unmeasuredCalls = this.#unmeasuredBytes = 0;
+    this.#measuredAt = steadyMs;
     const { lane } = ticket;
     this.#openIfIdle(ticket, lane, steadyMs);
     if (queuedMs > 0 && this.#isSound && lane.refusesQueued(ticket, this.deadlines.now())) {
@@ -120,7 +128,9 @@ export class Window {
 
   /** Hot path: a read costs a hash of its key's prefix. A list's reads need fresh evidence of their size. */
   #needsNoTicket(call: Call, bulk: Bulk | undefined, steadyMs: number): boolean {
-    if (this.#unmeasuredCalls >= UNMEASURED.calls || this.waiting.count > 0 || this.isOverloaded) return false;
+    if (this.waiting.count > 0 || this.isOverloaded) return false;
+    const isBurst = bulk === undefined && steadyMs - this.#measuredAt < UNMEASURED.burstMs;
+    if (this.#unmeasuredCalls >= UNMEASURED.calls && !isBurst) return false;
     let bytes = call.bytes;
     if (call.fetchesValue) {
       const sizes = bulk === undefined ? this.#sizesOf(call) : bulk.sizes;
