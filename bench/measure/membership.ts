@@ -66,8 +66,10 @@ export interface Join<Mark> {
 interface Joined<Mark> {
   /** The result of `onMove`. */
   readonly mark: Mark;
-  /** From the first move of a slot until all copies of every key are in sync. */
+  /** From the first move of a slot until the new node is known to lead its slots, and all copies are in sync. */
   readonly seconds: number;
+  /** Until every Henge node has also installed the closing epoch, which only lets it drop its old copies. */
+  readonly settledSeconds?: number;
   /** The items on the new servers. */
   readonly copiesMoved: number;
   /** The method of Redis Cluster, in words. */
@@ -86,8 +88,9 @@ async function joinHenge<Mark>(cluster: BenchCluster, { rf, onMove, waitMs }: Jo
   await using client = await Henge.connect({ seeds: [...cluster.seeds], deadlineMs: 30_000 });
   const moving = begun(cluster, performance.now());
   const [begunAtMs, mark, added] = await Promise.all([moving, moving.then(onMove), cluster.startNode('d')]);
-  await ended(cluster, begunAtMs, 'abcd', waitMs);
-  const seconds = ((await wholeAgain(client, cluster.nodes, rf, waitMs)) - begunAtMs) / 1_000;
-  if (!Number.isFinite(seconds)) throw new Error('the replicas are not in sync');
-  return { mark, seconds, copiesMoved: await total(client, [added], 'items') };
+  // The coordinator publishes the closing epoch when all nodes have reported their copies and hand-overs complete.
+  const seconds = ((await ended(cluster, begunAtMs, 'abcd', waitMs)) - begunAtMs) / 1_000;
+  const settledSeconds = ((await wholeAgain(client, cluster.nodes, rf, waitMs)) - begunAtMs) / 1_000;
+  if (!Number.isFinite(settledSeconds)) throw new Error('the replicas are not in sync');
+  return { mark, seconds, settledSeconds, copiesMoved: await total(client, [added], 'items') };
 }

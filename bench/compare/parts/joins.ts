@@ -78,8 +78,9 @@ const FIGURES: readonly Figure<Round>[] = [
 ];
 
 const NOTES = [
-  'A join lasts from the first move of a slot until both copies of every key are in sync. Henge gets a node, and ' +
-    'Redis Cluster a master and its replica, on the cores of the old servers. Its p99 covers that time.',
+  'A join lasts from the first move of a slot until the new node leads its slots and both copies of every key are in ' +
+    'sync. Neither clock includes dropping the old copies. Henge gets a node, and Redis Cluster a master and its ' +
+    "replica, on the cores of the old servers. Its p99 covers that time, and Henge's closing epoch.",
   'The control of a join comes just before it, under the same load: the same processes start, and join nothing. Its ' +
     'p99 covers the time until they serve, and at least a second.',
 ];
@@ -198,11 +199,12 @@ export async function watchJoin(context: Context, cluster: Cluster, order: Watch
   });
 
   mark('node starts');
-  const { mark: fromMs, ...joined } = await measureJoin(cluster, { ...order, onMove: () => mark('slots move') });
+  const onMove = () => mark('slots move');
+  const { mark: fromMs, settledSeconds, ...joined } = await measureJoin(cluster, { ...order, onMove });
   mark('done');
   await sleep(order.afterMs ?? 0);
   // The marks include the questions before and after the move.
-  const change = [fromMs, fromMs + joined.seconds * 1_000] as const;
+  const change = [fromMs, fromMs + (settledSeconds ?? joined.seconds) * 1_000] as const;
   const { phase, verdict, timeline } = await load.stop({ quiet: [0, controlAtMs], control, change });
   if (timeline === undefined) throw new Error('the load kept no timeline');
   const missingKeys = verdict.lost.length + phase.misses;
