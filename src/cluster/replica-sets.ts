@@ -12,7 +12,7 @@ import {
   TABLE_RANKS,
 } from '../ring/index.js';
 import type { Installation } from '../store/index.js';
-import type { TopologyView } from './records.js';
+import type { TopologyMember, TopologyView } from './records.js';
 
 /** What a node's store installs. `isFounding`: there was no epoch before, so this memory may lead at once. */
 export function installationOf(view: TopologyView, isFounding = false, made = epochReplicaSets(view)): Installation {
@@ -33,10 +33,17 @@ export function leadersIn({ replicaSets, roles }: EpochReplicaSets): Uint16Array
   );
 }
 
+const isStruck = ({ state }: TopologyMember): boolean => state === 'away' || state === 'returning';
+
+/** Whether countLed() is sure to give the same in both views. */
+export function haveSameLeaders(a: TopologyView, b: TopologyView): boolean {
+  return a.table.id === b.table.id && ![...a.members, ...b.members].some(isStruck);
+}
+
 /** Number of slots that a node leads. While the list of members changes, the old list counts. */
 export function countLed(view: TopologyView, number: number): number {
   const [leaderOf, table] = [leaderFinder(view), readTable(view.table)];
-  const isAnyStruck = view.members.some(({ state }) => state === 'away' || state === 'returning');
+  const isAnyStruck = view.members.some(isStruck);
   let count = 0;
   // HOT when an epoch begins, and not compiled yet then: the usual case makes no call for a slot.
   for (let at = 0, end = table.length; at < end; at += TABLE_RANKS) {

@@ -102,8 +102,17 @@ export interface EpochReplicaSets {
   readonly table: Uint16Array;
 }
 
+const setsOfSources = new WeakMap<ReplicaSetSource, EpochReplicaSets>();
+
+/** Works them out once for a topology. Callers share the result, and must not write to it. */
+export function epochReplicaSets(source: ReplicaSetSource): EpochReplicaSets {
+  const made = setsOfSources.get(source) ?? makeReplicaSets(source);
+  setsOfSources.set(source, made);
+  return made;
+}
+
 /** @param slot the only slot whose replica set is wanted; all slots by default */
-export function epochReplicaSets(source: ReplicaSetSource, slot?: number): EpochReplicaSets {
+function makeReplicaSets(source: ReplicaSetSource, slot?: number): EpochReplicaSets {
   const tables = tablesOf(source);
   const struck = struckRoles(source.members);
   const { replicaSetOf, examples } =
@@ -133,7 +142,7 @@ export function replicaSetFinder(source: ReplicaSetSource): (slot: number) => Ep
       for (let rank = 0; rank < ranks; rank++)
         entries += String.fromCharCode(table[slot * TABLE_RANKS + rank] as number);
     }
-    const replicaSet = known.get(entries) ?? epochReplicaSets(source, slot);
+    const replicaSet = known.get(entries) ?? makeReplicaSets(source, slot);
     known.set(entries, replicaSet);
     bySlot[slot] = replicaSet;
     return replicaSet;

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { allocateRest, START_BYTES_MAX, startBytesOf } from '../../src/daemon/arena/allocation.js';
+import { allocateRest, awaitJoin, START_BYTES_MAX, startBytesOf } from '../../src/daemon/arena/allocation.js';
 import { loadAddon } from '../../src/store/index.js';
 
 const MIB = 2 ** 20;
@@ -29,6 +29,19 @@ test('the rest is allocated later, unless the node stops or others have taken th
   expect(allocatedOf(path)).toBe(START_BYTES_MAX);
   expect(await allocateRest(path, never)).toBeUndefined();
   expect(allocatedOf(path)).toBe(MEMORY);
+});
+
+test('a join postpones the rest until it ends, needs the memory, or has lasted long', async () => {
+  const pausesOf = async (joinedAfter: number, bytesPerPause: number): Promise<number> => {
+    let pauses = 0;
+    const node = { isJoining: () => pauses < joinedAfter, usedBytes: () => pauses * bytesPerPause };
+    await awaitJoin(node, async () => pauses++);
+    return pauses;
+  };
+  expect(await pausesOf(0, 0)).toBe(0);
+  expect(await pausesOf(3, MIB)).toBe(3);
+  expect(await pausesOf(Infinity, START_BYTES_MAX / 4)).toBe(2);
+  expect(await pausesOf(Infinity, 0)).toBe(20);
 });
 
 test('a file on tmpfs is allocated in the same way, if it fits there', async ({ skip }) => {

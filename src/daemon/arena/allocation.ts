@@ -3,11 +3,14 @@
  * That takes a second for each GB, and the cluster would give a large node up meanwhile. So a start checks that the
  * memory is there (memory-limit.ts) and takes a fixed part of it. The rest follows while the node serves.
  *
+ * A node that joins has better uses for the processor. It waits for a while, as long as its items have room.
+ *
  * A file on a disk is allocated whole, which writes no data.
  */
 import { statfsSync, statSync } from 'node:fs';
 import { open, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { bytes } from '../../formats/wording.js';
 import { loadAddon } from '../../store/index.js';
 import type { Config } from '../config/config.js';
@@ -17,12 +20,24 @@ import { type MemoryRoom, memoryRoom } from '../config/machine.js';
 export const START_BYTES_MAX = 512 * 2 ** 20;
 /** A node that stops waits for one step. */
 const STEP_BYTES = 64 * 2 ** 20;
+/** A join postpones the rest by pauses of this length, for ten seconds in all. */
+const PAUSE_MS = 500;
+const PAUSES_MAX = 20;
 /** The type that statfs() gives for tmpfs, and for anonymous memory. */
 const TMPFS = 0x01021994;
 
 /** The part of a new arena that the start allocates. If the file may not fit, that is all, so that the start fails. */
 export function startBytesOf({ memory, arena }: Pick<Config, 'memory' | 'arena'>): number {
   return arena === undefined || fitsTmpfs(arena, memory) ? Math.min(memory, START_BYTES_MAX) : memory;
+}
+
+/** Resolves when a node has joined, has filled half of what its start allocated, or has waited long enough. */
+export async function awaitJoin(
+  node: { readonly isJoining: () => boolean; readonly usedBytes: () => number },
+  pause: () => Promise<unknown> = () => sleep(PAUSE_MS, undefined, { ref: false }),
+): Promise<void> {
+  for (let left = PAUSES_MAX; left > 0 && node.isJoining() && node.usedBytes() < START_BYTES_MAX / 2; left--)
+    await pause();
 }
 
 /** Allocates the pages that the arena at `path` lacks. Resolves to a message if others have taken the memory. */

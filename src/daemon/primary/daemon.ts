@@ -14,6 +14,7 @@ import {
   type CommandResponse,
   ControlPlane,
   countLed,
+  haveSameLeaders,
   installationOf,
   logForfeit,
   membersMaxFor,
@@ -33,7 +34,7 @@ import { StallWatch } from '../../status/stall.js';
 import { Beat, monotonicMs } from '../../system/clock.js';
 import { until } from '../../system/until.js';
 import { VERSION } from '../../system/version.js';
-import { allocateRest } from '../arena/allocation.js';
+import { allocateRest, awaitJoin } from '../arena/allocation.js';
 import { pidRecordOf } from '../arena/pid-file.js';
 import { ownCredentials } from '../auth/authenticator.js';
 import { Certificates } from '../auth/certificates.js';
@@ -273,6 +274,11 @@ export class Daemon implements NodeState {
   async #allocateRest(): Promise<void> {
     const { arena, log } = this.parts;
     const isStopping = (): boolean => this.#isStopping || this.#draining !== undefined;
+    await awaitJoin({
+      isJoining: () => !isStopping() && (this.#plane.self?.isJoining === true || !this.#plane.isMember),
+      usedBytes: () => arena.stats().memoryUsed,
+    });
+    if (isStopping()) return;
     const shortage = await allocateRest(arena.path, isStopping).catch((error: unknown) => {
       log.debug({ event: 'allocation-skipped', err: error }, 'the rest of the memory is allocated as it is written');
     });
@@ -493,11 +499,13 @@ export class Daemon implements NodeState {
     logEpoch(this.parts.log, this.#adopted, view);
     this.#losses.noticeSuccession(this.#adopted, view);
     this.#lostNodes = lostAfter(this.#lostNodes, { before: this.#adopted, after: view }, Date.now());
+    const before = this.#adopted;
     this.#adopted = view;
     this.#takeLosses();
-    this.#slotsLed = countLed(view, this.parts.membership.self.number);
     this.#gates.look([...this.#plane.alive.values()]);
     this.#supervisor.tell({ topology: view });
+    // After the workers have the view, since a failover waits for them.
+    if (!haveSameLeaders(before, view)) this.#slotsLed = countLed(view, this.parts.membership.self.number);
     this.#regions.look();
     void this.#leaving.consider(view);
     this.#forgetFormerMembers();

@@ -8,6 +8,7 @@ import {
   changesIn,
   changingSlots,
   countLed,
+  haveSameLeaders,
   type TopologyMember,
   type TopologyView,
 } from '../../../src/cluster/index.js';
@@ -119,6 +120,16 @@ describe('the replica sets of an epoch', () => {
       }),
       { numRuns: RUNS },
     );
+  });
+
+  it('are worked out once for a topology, and counted again only if leaders may differ', () => {
+    const partsWith = (state: number) => [0, 1, 2].map((zone) => ({ zone, nextWeight: 2, state, move: 0 }));
+    const [view, changing] = [viewOf(partsWith(0), 2), viewOf(partsWith(0), 2, { isCancelled: false })];
+    expect(epochReplicaSets(view)).toBe(epochReplicaSets(view));
+    expect(haveSameLeaders(view, changing)).toBe(true);
+    expect(haveSameLeaders(view, viewOf(partsWith(3), 2))).toBe(false);
+    expect(haveSameLeaders(viewOf(partsWith(3), 2), view)).toBe(false);
+    expect(haveSameLeaders(view, viewOf(partsWith(0).slice(1), 2))).toBe(false);
   });
 
   it('tell how many slots a node leads', () => {
