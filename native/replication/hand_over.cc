@@ -57,6 +57,7 @@ bool HandOver::isEverybodySynced(uint16_t slot) const {
 std::string HandOver::seal(uint16_t goal, std::string_view slots, uint32_t slotsMax) {
   std::string sealed = noSlots(view_);
   uint32_t count = 0;
+  const uint64_t nowMicroseconds = steadyMicroseconds(view_);
   changeSlots(view_, locker_, slots, [&](uint16_t slot) {
     if (count == slotsMax || Coverage(view_).unsureBefore(slot) != 0) return;
     const SlotMoment moment = momentOf(view_, slot);
@@ -68,7 +69,7 @@ std::string HandOver::seal(uint16_t goal, std::string_view slots, uint32_t slots
     changeFlags(view_, slot, 0, SlotFlag::SEALED);
     addSlot(&sealed, slot);
     count++;
-    sealedAtMicroseconds_[slot] = steadyMicroseconds(view_);
+    sealedAtMicroseconds_[slot] = nowMicroseconds;
   });
   if (count > 0) view_.header->sealedAtMs.store(steadyMs(view_));
   return sealed;

@@ -150,6 +150,15 @@ void cover(const View& view, uint16_t slot, const SlotMoment& moment) {
   doubt->sureIn = isSure ? moment.epoch : std::min(doubt->sureIn, coverage->completeIn);
 }
 
+bool isSameMoment(const SlotMoment& a, const SlotMoment& b) {
+  return a.state == b.state && a.flags == b.flags && a.epoch == b.epoch && a.leader == b.leader &&
+         a.leaderEpoch == b.leaderEpoch;
+}
+
+bool hasSameReplicas(const ReplicaSet& a, const ReplicaSet& b) {
+  return a.length == b.length && memcmp(a.replicas, b.replicas, sizeof a.replicas) == 0;
+}
+
 bool isEmpty(const View& view) {
   const auto hasEntries = [](const Segment& segment) { return segment.entries != 0; };
   return std::none_of(view.segments, view.segments + view.geometry.segments, hasEntries);
@@ -244,6 +253,7 @@ bool Installer::install(const Installation& installation) {
   mayKeep_ = (isGivenUp || !isLeaving_) && keepsOneCopy(view_, installation);
   if (after != Standing::OUTSIDE && !isFirst) admit(installation, before, after);
   installFactor(header, installation);
+  transitions_.assign(installation.replicaSetCount, {});
   for (uint32_t i = 0; i < view_.geometry.segments; i++) {
     const Hold hold(locker_, &view_.segments[i]);
     for (uint32_t j = 0; j < view_.geometry.slotsPerSegment; j++) {
@@ -470,12 +480,9 @@ void Installer::installSlot(const Installation& installation, uint16_t slot) {
   const uint32_t leader = old.replicas[0].peer;
   const bool isProven = leader < PEERS_MAX && view_.peers[leader].provenEpoch.load() == before.epoch;
   if (isCopy(before.state) && isProven) before.flags = static_cast<uint8_t>(before.flags & ~SlotFlag::UNPROVEN);
-  ReplicaSet replicaSet = replicaSetOf(installation, slot);
-  keepLeader(view_, &replicaSet, old, before, isContiguous(before, installation.epoch));
-  const SlotArrival arrival = arrivalOf(installation, old, replicaSet);
-  const bool isHanded = wasHandedUnnoticed(view_, old, replicaSet, before, arrival);
-  const SlotMoment after = afterInstall(isHanded ? afterYield(before, arrival.leader, 0) : before, arrival);
-  assertInstalled(before, after, arrival);
+  const Transition& transition = transitionOf(installation, slot, old, before);
+  const SlotMoment& after = transition.after;
+  ReplicaSet replicaSet = transition.replicaSet;
   noteReign(&replicaSet, before, after, old);
   noteCoverage(slot, before, after, replicaSet);
   if (isLeaving_) noteLeaving(slot, before);
@@ -483,6 +490,20 @@ void Installer::installSlot(const Installation& installation, uint16_t slot) {
   beginReplicaSet(view_, slot, replicaSet);
   noteCopies(slot, before, after, old, replicaSet);
   setMoment(view_, slot, after);
+}
+
+const Installer::Transition& Installer::transitionOf(const Installation& installation, uint16_t slot,
+                                                     const ReplicaSet& old, const SlotMoment& before) {
+  Transition& last = transitions_[installation.replicaSetOf[slot]];
+  if (last.after.epoch != 0 && isSameMoment(last.before, before) && hasSameReplicas(last.old, old)) return last;
+  ReplicaSet replicaSet = replicaSetOf(installation, slot);
+  keepLeader(view_, &replicaSet, old, before, isContiguous(before, installation.epoch));
+  const SlotArrival arrival = arrivalOf(installation, old, replicaSet);
+  const bool isHanded = wasHandedUnnoticed(view_, old, replicaSet, before, arrival);
+  const SlotMoment after = afterInstall(isHanded ? afterYield(before, arrival.leader, 0) : before, arrival);
+  assertInstalled(before, after, arrival);
+  last = {old, before, replicaSet, after};
+  return last;
 }
 
 // Notes who led the slot before, and up to which moment this node has that leader's writes. That is the leader's last

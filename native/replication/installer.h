@@ -43,6 +43,14 @@ class Installer {
   void resume(bool isWhole);
 
  private:
+  // What an epoch makes of a slot. Slots that are alike before it, and get the same replica set, share one.
+  struct Transition {
+    ReplicaSet old = {};
+    SlotMoment before;
+    ReplicaSet replicaSet = {};
+    SlotMoment after;  // epoch 0: not computed yet
+  };
+
   void admit(const Installation& installation, Standing before, Standing after);
   void noteLeaving(uint16_t slot, const SlotMoment& before) const;
   void retire(uint32_t epoch);
@@ -59,6 +67,8 @@ class Installer {
   SlotArrival arrivalOf(const Installation& installation, const ReplicaSet& old, const ReplicaSet& replicaSet) const;
   void reviewPeers();
   void installSlot(const Installation& installation, uint16_t slot);
+  const Transition& transitionOf(const Installation& installation, uint16_t slot, const ReplicaSet& old,
+                                 const SlotMoment& before);
   void noteReign(ReplicaSet* replicaSet, const SlotMoment& before, const SlotMoment& after,
                  const ReplicaSet& old) const;
   void noteCoverage(uint16_t slot, const SlotMoment& before, const SlotMoment& after,
@@ -77,6 +87,7 @@ class Installer {
   bool isMigrated_ = false;
   bool isReplacement_ = false;     // the arena is empty, and an earlier one may have taken writes
   std::vector<uint8_t> peerOf_;    // by node number
+  std::vector<Transition> transitions_;  // the last one of each new replica set
   std::bitset<PEERS_MAX> leaving_;  // peers that no replica set names any more
   std::bitset<PEERS_MAX> leading_;  // peers that lead a slot
 };

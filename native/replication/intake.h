@@ -7,24 +7,31 @@
 
 #include <optional>
 #include <string>
+#include <unordered_map>
 
 #include "../store/store.h"
 #include "copies.h"
+#include "walk_forecast.h"
 #include "whole_slots.h"
 
 namespace henge {
 
 class Intake {
  public:
+  // Items of a walk that are prefetched together, and stored under one lock: some microseconds.
+  static constexpr size_t BATCH_ITEMS = 32;
+
   Intake(Store& store, Copies& copies, WholeSlots& wholeSlots)
       : store_(store), view_(store.view()), writer_(store.writer()), copies_(copies), wholeSlots_(wholeSlots) {}
 
   // Applies a write of the slot's leader (REPLICATE). With `base` the write changes only the expiry, of exactly that
   // version. Sender 0 is trusted without a check.
-  Applied apply(const Item& item, uint16_t sender, uint32_t epoch, const Version* base);
+  Applied apply(Item item, uint16_t sender, uint32_t epoch, const Version* base);
   // Takes an item from a walk (ITEMS), or a newer one that a quorum read found. The sender is the slot's leader, or any
   // node while this one leads. Only an item in use may evict others.
-  Applied merge(const Item& item, uint16_t sender, uint32_t epoch);
+  Applied merge(Item item, uint16_t sender, uint32_t epoch);
+  // merge() for up to BATCH_ITEMS items, which it changes. Writes the result of each to `results`.
+  void mergeBatch(Item* items, size_t count, const Arrival& arrival, Applied* results);
   // Whether this node has no copy of the item's slot, which the sender leads.
   bool hasOnlyLostCopy(const Item& item, uint16_t sender);
   // The slot's leader says that clients used an item. True: this node lacks it, and it would be worth its room.
@@ -35,8 +42,22 @@ class Intake {
                          std::string* newer);
 
  private:
-  Applied accept(Item item, const Arrival& arrival);
+  // What is settled for a record when its segment is locked.
+  struct Admission {
+    bool isLeaders = false;  // the sender leads the slot
+    bool hasRoom = false;
+    Chain chain;
+    uint32_t bytesNeeded = 0;  // set if the room was too small after all
+  };
+
+  KeyPlace localize(Item* item, const Arrival& arrival) const;
+  bool isPlain(const Item& item) const;
+  size_t mergePlain(const Item* items, const KeyPlace* places, size_t count, const Arrival& arrival, Applied* results);
+  void reserveIndex(Index* index, uint16_t slot, double itemsPerSlot) const;
+  Applied accept(const Item& item, const KeyPlace& place, const Arrival& arrival);
+  Applied storeRecord(const Item& item, const KeyPlace& place, const Arrival& arrival, Admission* admission);
   Applied acceptRecord(const Item& item, const KeyPlace& place, const Arrival& arrival);
+  void admitProtected(Draft* draft, const Entry& entry, std::string_view key);
   Applied acceptGhost(const Item& item, const KeyPlace& place, const Arrival& arrival);
   Applied acceptFloor(const Item& item, const Arrival& arrival);
   Draft draftOf(const Item& item, const KeyPlace& place, const Entry& entry, const Chain& chain);
@@ -51,6 +72,7 @@ class Intake {
   Writer& writer_;
   Copies& copies_;
   WholeSlots& wholeSlots_;
+  std::unordered_map<uint16_t, WalkForecast> forecasts_;  // by sender
 };
 
 }  // namespace henge

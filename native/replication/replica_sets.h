@@ -18,8 +18,7 @@ template <typename Change>
 void changeSlots(View& view, Locker& locker, std::string_view slots, Change change) {
   const uint32_t perSegment = view.geometry.slotsPerSegment;
   for (uint32_t i = 0; i < view.geometry.segments; i++) {
-    uint32_t named = 0;
-    for (uint32_t j = 0; j < perSegment; j++) named |= hasSlot(slots, i * perSegment + j) ? 1U << j : 0;
+    uint32_t named = slotsFrom(slots, i * perSegment, perSegment);
     if (named == 0) continue;
     const Hold hold(locker, &view.segments[i]);
     for (; named != 0; named &= named - 1)

@@ -76,9 +76,7 @@ std::string LeftOvers::due() const {
 
 uint32_t LeftOvers::maskIn(std::string_view slots, uint32_t segment) const {
   const uint32_t perSegment = view_.geometry.slotsPerSegment;
-  uint32_t mask = 0;
-  for (uint32_t i = 0; i < perSegment; i++) mask |= hasSlot(slots, segment * perSegment + i) ? 1U << i : 0;
-  return mask;
+  return slotsFrom(slots, segment * perSegment, perSegment);
 }
 
 // As Store::visitHomes(), which the primary process cannot call: it has no Store.

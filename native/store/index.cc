@@ -33,6 +33,9 @@ constexpr uint32_t SPARSE_PERCENT = 30;
 constexpr uint32_t SHRUNK_PERCENT_MAX = 75;
 // Giving up so many pages takes about as long as moving HOMES_PER_STEP homes.
 constexpr uint32_t PAGES_PER_STEP = 64;
+// The load at which reserve() aims, which leaves a tenth for a wrong forecast, and the most entries that it moves.
+constexpr uint32_t RESERVED_PERCENT = 80;
+constexpr uint32_t RESERVED_ENTRIES_MAX = 512;
 // One new shape makes room unless the index is tiny. Only keys with equal hashes can use up all tries.
 constexpr uint32_t RESHAPES_MAX = 8;
 
@@ -189,6 +192,7 @@ Entry Index::findLiveHash(uint64_t hash, uint16_t slot) const {
 }
 
 Entry Index::findTombstone(uint64_t hash, uint16_t slot) const {
+  if (segment_.tombstones == 0) return {};
   return findWhere(hash, slot, [&](const Entry& entry) {
     const Record record(view_, entry.offset());
     return record.kind() == RecordKind::TOMBSTONE && record.place().hash == hash;
@@ -364,6 +368,19 @@ void Index::growStep() {
   }
 }
 
+void Index::reserve(uint64_t entries) {
+  const uint64_t pages = (entries * 100 / (uint64_t{RESERVED_PERCENT} * ENTRIES) >> view_.pageShift) + 1;
+  const uint32_t used = segment_.buckets >> view_.pageShift;
+  if (pages <= used || segment_.entries > RESERVED_ENTRIES_MAX || segment_.bucketsOld != 0) return;
+  while (segment_.pages < pages && Pool(view_).freeHint() > FREE_REGIONS_TIGHT && addPage()) {
+  }
+  if (segment_.pages <= used) return;
+  // If the process dies before all entries are placed, a scrub repairs the index.
+  publish(&segment_.buckets, segment_.pages << view_.pageShift);
+  clearStrides();
+  if (!placeEntries(false)) rebuild();
+}
+
 // Adds up to a quarter of the pages. False: the index has no page beyond those in use.
 bool Index::addPages() {
   const uint32_t used = segment_.buckets >> view_.pageShift;
@@ -526,8 +543,12 @@ bool Index::reshape() {
   if (!isLoadedTo(FULL_PERCENT)) publish(&segment_.order, orderAfter(segment_.order, view_.seed.first));
   else if (addPages()) publish(&segment_.buckets, segment_.pages << view_.pageShift);
   else return false;
-  for (uint32_t number = 0; number < segment_.buckets; number++) bucket(number)->strides = 0;
+  clearStrides();
   return true;
+}
+
+void Index::clearStrides() {
+  for (uint32_t number = 0; number < segment_.buckets; number++) bucket(number)->strides = 0;
 }
 
 // Cold path: reads every record of the segment under its lock. Ends any growth.

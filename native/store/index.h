@@ -94,6 +94,8 @@ class Index {
 
   // Moves a few homes if the index is growing, or begins to grow it if it is too full. Called after insertions.
   void growStep();
+  // Gives a small index room for so many entries in one step. Growth by quarters moves each entry several times.
+  void reserve(uint64_t entries);
   // Whether shrinkStep() has work. Without the lock this is a hint.
   bool isOversized() const;
   // Moves a few homes to the smaller size, or gives up a few pages beyond it.
@@ -163,6 +165,7 @@ class Index {
   Entry cheapestIn(Bucket* full) const;
   void giveUp(const Entry& entry);
   bool reshape();
+  void clearStrides();
   void rebuild();
   bool placeEntries(bool mayGiveUp);
   uint32_t* offsetsAt(uint32_t offset) const { return reinterpret_cast<uint32_t*>(view_.at(offset)); }

@@ -1,5 +1,7 @@
 #include "index_shrinker.h"
 
+#include <algorithm>
+
 namespace henge {
 
 namespace {
@@ -19,6 +21,13 @@ constexpr uint32_t CHOSEN_PART = 64;
 // Free regions that a pass leaves to eviction.
 constexpr uint32_t PASS_SPARES_REGIONS = 2;
 
+// An index that awaits a copy is sparse for good reason (Index::reserve).
+bool awaitsCopy(const View& view, uint32_t segment) {
+  const Slot* first = view.slots + size_t{segment} * view.geometry.slotsPerSegment;
+  const auto isJoining = [](const Slot& slot) { return slot.state == static_cast<uint8_t>(SlotState::JOINING); };
+  return std::any_of(first, first + view.geometry.slotsPerSegment, isJoining);
+}
+
 }  // namespace
 
 void IndexShrinker::tick() {
@@ -34,6 +43,7 @@ void IndexShrinker::shrink() {
       if (leftNs_ <= 0) return;
       const Guard guard(locker_, &index.segment());
       if (!guard.holds()) return;
+      if (awaitsCopy(view_, shrinking_)) break;
       index.shrinkStep();
     }
     shrinking_ = (shrinking_ + 1) % view_.geometry.segments;

@@ -42,7 +42,12 @@ class HomeRun {
       rankEnd_ = std::max(rankEnd_ + 1, ((uint64_t{home.number} + 1) * RANKS + home.size - 1) / home.size);
     }
     gather(view, index, buckets, mask);
+    prefetch([&](uint32_t offset) { return view.at(offset); });
+    prefetch([&](uint32_t offset) { return view.at(offset) + CACHE_LINE; });
     keepRanks(view, index, from);
+    // Most visits read the value, or the version, whose stamp is at the end of the region.
+    prefetch([&](uint32_t offset) { return view.at(offset) + 2 * CACHE_LINE; });
+    prefetch([&](uint32_t offset) { return view.region(view.regionOf(offset) + 1) - 1; });
     std::sort(met_, met_ + count_, [](const Met& a, const Met& b) { return a.rank < b.rank; });
   }
 
@@ -53,18 +58,30 @@ class HomeRun {
   const Met* end() const { return met_ + count_; }
 
  private:
+  // Picks entries by arithmetic, since no processor could predict a branch for each.
   void gather(const View& view, const Index& index, const HomeBuckets& buckets, uint32_t mask) {
     const uint32_t lastSlot = view.geometry.slotsPerSegment - 1;
+    uint32_t count = 0;
     for (const HomeBuckets::Reached& reached : buckets) {
-      for (uint16_t at = 0; at < ENTRIES; at++) {
-        const uint16_t slot = index.slotOfTag(reached.bucket->tag[at]);
-        if ((mask >> (slot & lastSlot) & 1) == 0 || !reached.mayHave(at)) continue;
-        const char* record = view.at(reached.bucket->offset[at]);
-        __builtin_prefetch(record);
-        __builtin_prefetch(record + CACHE_LINE);
-        met_[count_++] = Met{0, reached.bucket, 0, at, slot};
+      uint32_t wanted = 0;
+      for (uint32_t at = 0; at < ENTRIES; at++) {
+        const uint32_t tag = reached.bucket->tag[at];
+        wanted |= (mask >> (tag >> 12 & lastSlot) & static_cast<uint32_t>(tag != 0)) << at;
+      }
+      for (; wanted != 0; wanted &= wanted - 1) {
+        const auto at = static_cast<uint16_t>(__builtin_ctz(wanted));
+        met_[count] = Met{0, reached.bucket, 0, at, index.slotOfTag(reached.bucket->tag[at])};
+        count += static_cast<uint32_t>(reached.mayHave(at));
       }
     }
+    count_ = count;
+  }
+
+  // Each record is on a page of its own. The processor looks several pages up at once only in a loop this short.
+  // GCC drops the call of a function that only prefetches, so it must be inlined first.
+  template <typename AddressOf>
+  [[gnu::always_inline]] void prefetch(AddressOf addressOf) const {
+    for (const Met& one : *this) __builtin_prefetch(addressOf(one.bucket->offset[one.at]));
   }
 
   void keepRanks(const View& view, const Index& index, uint64_t from) {
@@ -72,14 +89,9 @@ class HomeRun {
     count_ = 0;
     for (uint32_t i = 0; i < gathered; i++) {
       Met one = met_[i];
-      const uint32_t offset = one.bucket->offset[one.at];
-      one.hash = hashOfRecord(view, offset);
+      one.hash = hashOfRecord(view, one.bucket->offset[one.at]);
       one.rank = index.rankOf(one.hash);
-      if (one.rank < from || one.rank >= rankEnd_) continue;
-      // Most visits read the value, or the version, whose stamp is at the end of the region.
-      __builtin_prefetch(view.at(offset) + 2 * CACHE_LINE);
-      __builtin_prefetch(view.region(view.regionOf(offset) + 1) - 1);
-      met_[count_++] = one;
+      if (one.rank >= from && one.rank < rankEnd_) met_[count_++] = one;
     }
   }
 

@@ -198,6 +198,11 @@ void Writer::pace() {
   if (Pool(view_).freeHint() < HIGH_WATER) evictor_.step(8, nowMs_);
 }
 
+bool Writer::hasRoomAtHand(size_t payloadBytes) const {
+  return !isLarge(0, payloadBytes) && new_.hasRoom(static_cast<uint32_t>(payloadBytes) + HEAD_BYTES_MAX) &&
+         bytesProtected_ == 0 && Pool(view_).freeHint() >= HIGH_WATER;
+}
+
 // Fragments fill a region to its end: four of the largest fit.
 uint32_t Writer::regionsFor(size_t payloadBytes) const {
   return static_cast<uint32_t>(payloadBytes / view_.payloadBytesMax() / 4) + 1;

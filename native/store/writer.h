@@ -39,6 +39,8 @@ class Writer {
   bool isBelowMin(std::string_view key) const { return evictor_.isBelowMin(key); }
   uint32_t regionsFor(size_t payloadBytes) const;
   bool isLarge(size_t keyBytes, size_t valueBytes) const { return keyBytes + valueBytes > view_.payloadBytesMax(); }
+  // Whether a record of this payload can be stored whole, with no call above before or after it.
+  bool hasRoomAtHand(size_t payloadBytes) const;
   bool stageSecured(const KeyPlace& place, std::string_view key, std::string_view value, Chain* chain);
   void endStaging(const Chain& chain, bool isPublished);
   void unstage(const Chain& chain);

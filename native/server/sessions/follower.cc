@@ -1,5 +1,7 @@
 #include "follower.h"
 
+#include <numeric>
+
 #include "../../replication/item_record.h"
 #include "../../store/bytes.h"
 
@@ -16,15 +18,9 @@ bool tookEffect(Applied applied) {
   return applied == Applied::APPLIED || applied == Applied::SUPERSEDED || applied == Applied::REFUSED_GHOST;
 }
 
-// Records of ITEMS whose buckets are prefetched together.
-constexpr uint32_t PREFETCHED_RECORDS = 16;
-
-// Prefetches the home buckets of the next records. The sender's slots and hashes will do: wrong ones only cost time.
-void prefetchHomes(Store& store, std::string_view records) {
-  Item item;
-  for (uint32_t i = 0; i < PREFETCHED_RECORDS && decodeItemRecord(&records, &item); i++) {
-    if (const Bucket* home = store.indexOf(item.slot).homeBucket(item.hash)) __builtin_prefetch(home);
-  }
+// The result of a frame after one more item. One for which this replica has no room is lost, as if it was evicted.
+Applied worseOf(Applied frame, Applied item) {
+  return tookEffect(item) || item == Applied::NO_MEMORY || frame == Applied::STALE ? frame : item;
 }
 
 }  // namespace
@@ -92,26 +88,31 @@ Follower::Ran Follower::items(const Request& request, std::string_view records, 
   }
   const uint64_t beganNs = busyNs_();
   auto [doneBytes, floorCursor, worst] = std::exchange(peer.itemsProgress, {});
-  Item item;
-  uint32_t count = 0;
-  for (std::string_view left = records.substr(doneBytes); !left.empty(); doneBytes = records.size() - left.size()) {
-    if (count++ % PREFETCHED_RECORDS == 0) prefetchHomes(worker_.store(), left);
-    if (!decodeItemRecord(&left, &item)) return Ran::BROKEN;
-    if (mayBeCleared(item, peer)) return Ran::OUTDATED;
-    const std::optional<Applied> merged =
-        item.kind == protocol::ItemKind::FLOOR
-            ? worker_.wholeSlots().mergeFloor(item, {sender, epoch, true, nullptr}, &floorCursor)
-            : worker_.intake().merge(item, sender, epoch);
+  const Arrival arrival{sender, epoch, true, nullptr};
+  Item items[Intake::BATCH_ITEMS];
+  Applied results[Intake::BATCH_ITEMS];
+  for (std::string_view left = records.substr(doneBytes); !left.empty();) {
+    // A floor ends a batch, since it may take several turns.
+    size_t count = 0;
+    const Item* floor = nullptr;
+    while (count < Intake::BATCH_ITEMS && !left.empty() && floor == nullptr) {
+      doneBytes = records.size() - left.size();
+      if (!decodeItemRecord(&left, &items[count])) return Ran::BROKEN;
+      if (mayBeCleared(items[count], peer)) return Ran::OUTDATED;
+      if (items[count].kind == protocol::ItemKind::FLOOR) floor = &items[count];
+      else count++;
+    }
+    worker_.intake().mergeBatch(items, count, arrival, results);
+    worst = std::accumulate(results, results + count, worst, worseOf);
+    if (floor == nullptr) continue;
+    const std::optional<Applied> merged = worker_.wholeSlots().mergeFloor(*floor, arrival, &floorCursor);
     if (!merged) {
       peer.itemsProgress = {doneBytes, floorCursor, worst};
       restNsAfter_(busyNs_() - beganNs);
       return Ran::UNFINISHED;
     }
     floorCursor = 0;
-    const Applied applied = *merged;
-    // An item for which this replica has no room is lost here, as if it had been evicted.
-    const bool isTaken = tookEffect(applied) || applied == Applied::NO_MEMORY;
-    if (!isTaken && worst != Applied::STALE) worst = applied;
+    worst = worseOf(worst, *merged);
   }
   acknowledge(out);
   const uint64_t restNs = restNsAfter_(busyNs_() - beganNs);

@@ -5,6 +5,7 @@
 
 #include "../../protocol/peer/requests.h"
 #include "../../store/bytes.h"
+#include "../../store/slot_bits.h"
 
 namespace henge {
 
@@ -40,15 +41,6 @@ void appendHead(std::string* frame, uint32_t epoch) {
   char extras[sizeof epoch];
   store(extras, epoch);
   appendRequest(frame, 0, protocol::Opcode::ITEMS, 0, {extras, sizeof extras}, {}, {});
-}
-
-// Bit i: the segment's i-th slot is in the set.
-uint32_t maskOf(std::string_view slots, uint32_t segment, uint32_t slotsPerSegment) {
-  uint32_t mask = 0;
-  for (uint32_t i = 0, slot = segment * slotsPerSegment; i < slotsPerSegment && slot / 8 < slots.size(); i++, slot++) {
-    mask |= (static_cast<uint32_t>(static_cast<uint8_t>(slots[slot / 8])) >> slot % 8 & 1U) << i;
-  }
-  return mask;
 }
 
 bool isSame(const WalkPosition& a, const WalkPosition& b) {
@@ -310,9 +302,10 @@ void Streams::fill(const StreamOrder& order, size_t batchBytes, uint64_t replica
 // the new position, and 0 at the end of the walk.
 uint32_t Streams::seek(const StreamOrder& order, WalkPosition* at) const {
   const Geometry& geometry = worker_.view().geometry;
+  const uint32_t perSegment = geometry.slotsPerSegment;
   for (; at->segment < geometry.segments; at->segment++, at->portion = 0) {
     for (; at->portion < order.portions.size(); at->portion++) {
-      const uint32_t mask = maskOf(order.portions[at->portion].slots, at->segment, geometry.slotsPerSegment);
+      const uint32_t mask = slotsFrom(order.portions[at->portion].slots, at->segment * perSegment, perSegment);
       if (mask != 0) return mask;
     }
   }
