@@ -39,7 +39,7 @@ test('a join postpones the rest until it ends, needs the memory, or has lasted l
     return pauses;
   };
   expect(await pausesOf(0, 0)).toBe(0);
-  expect(await pausesOf(3, MIB)).toBe(3);
+  expect(await pausesOf(3, MIB)).toBe(4);
   expect(await pausesOf(Infinity, START_BYTES_MAX / 4)).toBe(2);
   expect(await pausesOf(Infinity, 0)).toBe(20);
 });

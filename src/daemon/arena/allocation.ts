@@ -36,8 +36,14 @@ export async function awaitJoin(
   node: { readonly isJoining: () => boolean; readonly usedBytes: () => number },
   pause: () => Promise<unknown> = () => sleep(PAUSE_MS, undefined, { ref: false }),
 ): Promise<void> {
-  for (let left = PAUSES_MAX; left > 0 && node.isJoining() && node.usedBytes() < START_BYTES_MAX / 2; left--)
+  // One more pause follows the join, since all nodes install its closing epoch then.
+  let wasJoining = false;
+  for (let left = PAUSES_MAX; left > 0 && node.usedBytes() < START_BYTES_MAX / 2; left--) {
+    const isJoining = node.isJoining();
+    if (!isJoining && !wasJoining) return;
+    wasJoining = isJoining;
     await pause();
+  }
 }
 
 /** Allocates the pages that the arena at `path` lacks. Resolves to a message if others have taken the memory. */
