@@ -169,6 +169,7 @@ function redisGoals(): [string, Goal][] {
     ]),
     ['redis.evalsha.depth1', performance(ratioAtLeast(0.5))],
     ['redis.evalsha.depth16', performance(ratioAtLeast(0.5))],
+    ['redis.cluster.get', performance(ratioAtLeast(1))],
     ['redis.forwarded.client', performance(ratioAtLeast(0.5))],
     ...[1, 16, 256].map((depth): [string, Goal] => [`channels.node.depth${depth}`, performance(ratioAtLeast(1.2))]),
   ];

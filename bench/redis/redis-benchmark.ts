@@ -26,6 +26,8 @@ export interface Load {
   readonly keys?: number;
   /** The path of redis-benchmark; by default it is found on PATH. */
   readonly generator?: string;
+  /** It reads the slot map, and sends each master keys from all its slots. */
+  readonly isCluster?: boolean;
 }
 
 export interface Round {
@@ -54,10 +56,12 @@ export async function match(
   load: Load,
 ): Promise<Measurement[]> {
   const [rounds, seconds] = context.isQuick ? [3, 0.5] : [9, 2];
+  // In cluster mode the generator's clock has steps of a quarter of a second, so it needs longer runs.
+  const [warmUps, lengths] = load.isCluster ? [10, 2] : [1, 1];
   const entrants: { side: Side; requests: number }[] = [];
   for (const side of [ours, theirs]) {
-    const { perSecond } = await runRound(side, load, WARM_UP_REQUESTS * Math.min(load.depth, 8));
-    entrants.push({ side, requests: Math.ceil(perSecond * seconds) });
+    const { perSecond } = await runRound(side, load, warmUps * WARM_UP_REQUESTS * Math.min(load.depth, 8));
+    entrants.push({ side, requests: Math.ceil(perSecond * seconds * lengths) });
   }
   const results = await roundsOf(entrants, rounds, async ({ side, requests }, round) => {
     const result = await runRound(side, load, requests);
@@ -77,7 +81,8 @@ export async function runRound({ address, servers }: Side, load: Load, requests:
   const [host = '', port = ''] = address.split(':');
   const shape = ['-c', CONNECTIONS, '-P', depth, '-n', requests, ...(keys ? ['-r', keys] : [])].map(String);
   const what = load.words === undefined ? ['-t', test] : [test, ...load.words];
-  const [program, ...words] = loadCommand([generator, '-h', host, '-p', port, ...shape, '--csv', ...what]);
+  const mode = load.isCluster ? ['--cluster', '--csv'] : ['--csv'];
+  const [program, ...words] = loadCommand([generator, '-h', host, '-p', port, ...shape, ...mode, ...what]);
   const cpuBefore = servers.cpuSeconds();
   const { stdout } = await promisify(execFile)(program, words);
   const perSecond = Number(new RegExp(`^"${test}(?: [^"]*)?","([\\d.]+)"`, 'im').exec(stdout)?.[1]);
