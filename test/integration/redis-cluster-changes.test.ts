@@ -2,7 +2,7 @@
 // @module-tag slow
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { CLUSTER_PORT, type ClusterClient, SecureCluster } from '../support/redis-cluster.js';
+import { CLUSTER_PORT, type ClusterClient, ownersAt, SecureCluster, slotOfKey } from '../support/redis-cluster.js';
 
 const KEYS = 24;
 const PAUSE_MS = 20;
@@ -86,6 +86,23 @@ test('no call fails or runs twice in a join and a drain, and all keys are found 
   cluster.nodes.node('c').killAll();
   await Promise.all(all.map((counters) => counters.areFound()));
   expect(all.flatMap(({ unexpected }) => unexpected)).toEqual([]);
+});
+
+test('a drained node sends MOVED before it closes its connections', async () => {
+  await using cluster = await SecureCluster.start('abc', '', LONG_LEASE);
+  await cluster.redirects('abc');
+  const b = cluster.connect(cluster.addressOf('b'));
+  const [owners, keys] = [await ownersAt(b), Array.from({ length: 100 }, (_, index) => `key:${index}`)];
+  const key = keys.find((one) => owners[slotOfKey(one)] === cluster.addressOf('b')) as string;
+  const drained = cluster.command('drain', 'b');
+  let count = 0;
+  const counting = async (): Promise<void> => {
+    for (;;) count = await sleep(PAUSE_MS).then(() => b.incr(key));
+  };
+
+  await expect(counting()).rejects.toThrow(/^MOVED/);
+  expect(await drained).toMatchObject({ status: 0 });
+  expect(await cluster.ioredis('a').get(key)).toBe(String(count));
 });
 
 test('subscribers of shard channels follow their slots, and get each message once', async () => {

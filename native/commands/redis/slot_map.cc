@@ -67,10 +67,12 @@ const SlotMap::Member* SlotMap::find(uint16_t number) const {
   return found == members_.end() ? nullptr : &*found;
 }
 
-// Whether clients may be sent to this member.
+// Whether clients may be sent to this member. A node that is no member has no connections to the others, so it can
+// neither judge them nor forward.
 bool SlotMap::isReady(const Member& member) const {
   const uint16_t node = member.number;
-  return node != routes_.self() && !routes_.hasFailed(node) && routes_.epochOf(node) >= epoch_;
+  if (node == routes_.self()) return false;
+  return (!routes_.hasFailed(node) && routes_.epochOf(node) >= epoch_) || find(routes_.self()) == nullptr;
 }
 
 }  // namespace henge::redis

@@ -51,6 +51,11 @@ export async function awaitMoves(plane: ControlPlane, isOver: () => boolean, tim
   if (doClientsMove) await until(() => isOver() || !plane.hasOthers, POLL_MS, Math.min(timeoutMs, MOVE_MS_MAX));
 }
 
+/** Keeps a node that has left running for a moment, so that busy clients of its cluster port get MOVED. */
+export async function awaitRedirects(plane: ControlPlane, signal: AbortSignal | undefined): Promise<void> {
+  await until(() => plane.self !== undefined || !plane.hasOthers || signal?.aborted === true, POLL_MS, FAREWELL_MS);
+}
+
 /**
  * Runs a request of `henge prepare-stop` (cluster/control/stop-permit.ts).
  * @throws ConfigError if the command is for another node

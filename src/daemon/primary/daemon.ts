@@ -56,7 +56,7 @@ import { daemonControlEnv } from '../membership/control-env.js';
 import { forgetFormerMembers } from '../membership/demotion.js';
 import { Leaving } from '../membership/drain.js';
 import { featuresOf } from '../membership/feature-gate.js';
-import { awaitMoves, rest } from '../membership/graceful-stop.js';
+import { awaitMoves, awaitRedirects, rest } from '../membership/graceful-stop.js';
 import { HeldValues } from '../membership/held-values.js';
 import { IndexLossWatch, lossesIn } from '../membership/index-losses.js';
 import { Balancer } from '../membership/leader-balancer.js';
@@ -359,10 +359,11 @@ export class Daemon implements NodeState {
     this.#isStopping = true;
     if (this.parts.config.drainOnStop) await this.#leave(signal);
     else if (this.topology.rf > 1) await rest(this.#plane, this.parts.log, signal, this.parts.config.farewell);
-    await this.awaitSubscribers(signal);
+    await this.awaitClients(signal);
   }
 
-  awaitSubscribers(signal?: AbortSignal): Promise<void> {
+  async awaitClients(signal?: AbortSignal): Promise<void> {
+    if (this.parts.config.redisCluster !== undefined) await awaitRedirects(this.#plane, signal);
     const isOver = (): boolean => signal?.aborted === true || this.#supervisor.report().movableSubscribers === 0;
     return awaitMoves(this.#plane, isOver, this.parts.config.farewell);
   }

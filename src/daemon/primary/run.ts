@@ -50,7 +50,7 @@ export async function runNode(input: ConfigInput): Promise<void> {
     if (config.secretFile !== undefined) await secretsInFile(config.secretFile, warn);
     const daemon = await Daemon.start(config, { log, timeline, stop: lifetime.stopStarting });
     lifetime.begin(daemon);
-    void daemon.left.then(() => daemon.awaitSubscribers()).then(() => lifetime.end('it has left the cluster'));
+    void daemon.left.then(() => daemon.awaitClients()).then(() => lifetime.end('it has left the cluster'));
     void daemon.misplaced.then(() => lifetime.end('it is to be started again', 1));
   } catch (error) {
     if (lifetime.stopStarting.aborted) {

@@ -77,16 +77,20 @@ export class RedisPort {
   }
 
   /**
-   * Names the members for the slot map. This node is always among them, even if the topology is older than its record
-   * or came by way of a node of 0.7.0, so the map is never empty.
+   * Names the members for the slot map. This node's own address comes from its settings, since the topology may be
+   * older than its record, or have come by way of a node of 0.7.0. It is left out once the node has left, unless the
+   * map would be empty.
    */
   adopt(topology: TopologyView | undefined): void {
     const [{ self, cluster }, own] = [this.boot, this.#clusterAddress];
     if (own === undefined) return;
-    const others = (topology?.members ?? []).filter(
+    const { members = [] } = topology ?? {};
+    const others = members.filter(
       (member) => member.number !== self.number && member.state !== 'away' && hasClusterPort(member, own),
     );
-    const fields = [{ ...self, redisCluster: own }, ...others].flatMap(({ name, number, redisCluster = '' }) => {
+    const isListed = others.length === 0 || members.some(({ number }) => number === self.number);
+    const listed = isListed ? [{ ...self, redisCluster: own }, ...others] : others;
+    const fields = listed.flatMap(({ name, number, redisCluster = '' }) => {
       const address = parseHostPort(redisCluster);
       return address?.port ? [number, idOf(`${cluster} ${name}`), address.host, address.port] : [];
     });
