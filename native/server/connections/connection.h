@@ -37,6 +37,7 @@
 #include "../../protocol/henge/parser.h"
 #include "../../store/replication.h"
 #include "deferred_requests.h"
+#include "gathering.h"
 #include "growing_buffer.h"
 #include "redis_state.h"
 #include "send_queue.h"
@@ -136,6 +137,7 @@ struct Connection {
   // responses that waited for other nodes. Link::OUTSTANDING_BYTES_MAX and the limits of PendingTable bound them. A
   // link fills this once or twice a time slice; a client only while its writes wait for copies.
   GrowingBuffer outbox{256 * 1024};
+  Gathering gathering;
   // The first `heldBytes` of the backlog are frames that wait since `heldSinceMs`. Their deadlines count from then.
   size_t heldBytes = 0;
   uint64_t heldSinceMs = 0;

@@ -24,24 +24,36 @@ std::string* Outboxes::of(int32_t number) {
   if (connection == nullptr) return nullptr;
   if (!connection->isOwed) numbers_.push_back(number);
   connection->isOwed = true;
+  connection->gathering.mayHold = false;
   return connection->outbox.bytes();
 }
 
-void Outboxes::take(const std::function<void(int32_t, std::string_view)>& send, bool mayGather) {
+void Outboxes::take(const std::function<void(int32_t, std::string_view)>& send, Gathered gathered) {
+  batch_++;
+  dueNs_ = UINT64_MAX;
   for (const int32_t number : std::exchange(numbers_, {})) {
     Connection* connection = connections_.find(number);
     if (connection == nullptr) continue;
-    if (mayGather && connection->redis != nullptr && connection->outbox.size() < GATHERED_BYTES) {
+    if (holds(*connection, gathered)) {
       numbers_.push_back(number);
       connections_.count(*connection);
       continue;
     }
     connection->isOwed = false;
+    connection->gathering.release();
     send(number, connection->outbox.view());
     if (connection->isOfNode()) connection->outbox.clear();
     else connection->outbox.clear(keptBytesOf(*connection));
     connections_.count(*connection);
   }
+}
+
+bool Outboxes::holds(Connection& connection, Gathered gathered) {
+  if (connection.outbox.size() >= GATHERED_BYTES) return false;
+  if (connection.redis != nullptr) return gathered.messages;
+  if (!gathered.responses || !connection.gathering.mayHold || !connection.gathering.hold(clock_())) return false;
+  dueNs_ = std::min(dueNs_, connection.gathering.heldUntilNs());
+  return true;
 }
 
 size_t Outboxes::keptBytesOf(Connection& client) {
@@ -95,7 +107,14 @@ size_t Outboxes::sendMarks(int32_t connection, uint32_t id, const MarksFrame& fr
 void Outboxes::respond(const Asker& asker, const Operation& operation, const OperationResult& result,
                        std::string_view value) {
   if (onResponse) onResponse(asker, operation, result.status);
-  if (std::string* outbox = of(asker.connection)) appendResponse(outbox, asker.requestId, operation, result, value);
+  Connection* connection = connections_.find(asker.connection);
+  if (connection == nullptr) return;
+  Gathering& gathering = connection->gathering;
+  const bool mayHold =
+      asker.ticket != NO_TICKET && gathering.endWrite(asker.ticket) && (!connection->isOwed || gathering.mayHold);
+  appendResponse(of(asker.connection), asker.requestId, operation, result, value);
+  gathering.mayHold = mayHold;
+  gathering.beganNs = asker.beganNs;
 }
 
 }  // namespace henge

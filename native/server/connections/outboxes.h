@@ -11,13 +11,22 @@ namespace henge {
 
 class Outboxes final : public LinkOutlet, public Askers {
  public:
-  explicit Outboxes(ConnectionTable& connections) : connections_(connections) {}
+  // The frames that may stay in their outboxes for a later take().
+  struct Gathered {
+    bool messages = false;   // a Redis subscriber's few ones
+    bool responses = false;  // to a part of a client's batch of writes (gathering.h)
+  };
+
+  Outboxes(ConnectionTable& connections, const Clock& clock) : connections_(connections), clock_(clock) {}
 
   // The connection's outbox, to which the caller appends whole frames; nullptr if the connection is gone.
   std::string* of(int32_t connection);
-  // Calls send(connection, frames) for every connection whose outbox is filled, and empties it. With `mayGather`, a
-  // Redis subscriber's few messages stay for a later call.
-  void take(const std::function<void(int32_t, std::string_view)>& send, bool mayGather);
+  // Calls send(connection, frames) for every connection whose outbox is filled, and empties it.
+  void take(const std::function<void(int32_t, std::string_view)>& send, Gathered gathered);
+  // The time until gathered responses must be sent; UINT64_MAX: there are none.
+  uint64_t idleNs(uint64_t nowNs) const { return dueNs_ == UINT64_MAX ? dueNs_ : dueNs_ - std::min(dueNs_, nowNs); }
+  // The ticket of a client's write that runs now. Writes that leave for the replicas together are one batch.
+  uint64_t batch() const { return batch_; }
   // Frees the memory that the empty outboxes of subscribers have kept.
   void trim();
 
@@ -33,12 +42,16 @@ class Outboxes final : public LinkOutlet, public Askers {
   std::function<void(const Asker&, const Operation&, protocol::Status)> onResponse;
 
  private:
+  bool holds(Connection& connection, Gathered gathered);
   size_t keptBytesOf(Connection& client);
   template <typename Append>
   size_t sendOnLink(int32_t connection, Append append);
 
   ConnectionTable& connections_;
+  const Clock& clock_;
   std::vector<int32_t> numbers_;
+  uint64_t batch_ = 1;
+  uint64_t dueNs_ = UINT64_MAX;
   std::unordered_set<int32_t> keepers_;  // subscribers that keep their outbox's memory until trim()
 };
 

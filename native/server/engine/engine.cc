@@ -326,7 +326,8 @@ void Engine::sendOwed() {
     if (frames.size() < LARGE_BYTES) return write(*connection, frames);
     write(*connection, std::make_shared<const std::string>(takeBytes(frames, connection->outbox.bytes())));
   };
-  session_.sendOwed(send, mayGather);
+  // A farewell or a close may come next, and no response may follow it.
+  session_.sendOwed(send, {mayGather, !areClientsDismissed_ && said_.empty()});
 }
 
 void Engine::tellWatchers() {
@@ -443,8 +444,8 @@ void Engine::runDue(Connection& connection) {
 
 uint64_t Engine::idleNs() const {
   const uint64_t nowNs = clock_();
-  const uint64_t eventsNs =
-      std::min({session_.watchers().idleNs(nowNs), session_.forwarder().watchersIdleNs(nowNs), streamsDueInNs()});
+  const uint64_t eventsNs = std::min({session_.watchers().idleNs(nowNs), session_.forwarder().watchersIdleNs(nowNs),
+                                      streamsDueInNs(), session_.owedIdleNs(nowNs)});
   const uint64_t dueMs = std::min(session_.redis().dueMs(), session_.leader().dueMs());
   if (dueMs == redis::Pipeline::NEVER_MS) return eventsNs;
   return std::min(eventsNs, std::max(dueMs * NANOSECONDS_PER_MS, nowNs) - nowNs);

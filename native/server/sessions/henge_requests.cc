@@ -181,6 +181,7 @@ std::optional<Status> HengeRequests::runOperation(size_t index) {
     slice_.out += encodeResponse(slice_.out, request.id, operation, met);
     return met.status;
   }
+  if (asker.ticket != NO_TICKET) slice_.connection->gathering.beginWrite(asker.ticket);
   slice_.ran[static_cast<size_t>(asker.timed)]--;
   return std::nullopt;
 }
@@ -193,7 +194,9 @@ Asker HengeRequests::askerOf(size_t index) const {
   const uint32_t flow = flowOf(originOf(request), opcode == Opcode::DELETE, request.frameBytes);
   const Timed timed = traitsOf(opcode).timed;
   const bool isSlowed = resumed_ != nullptr && resumed_->asker.isSlowed;
-  return {&outboxes_, 0, slice_.connection->number, request.id, deadlineMs, slice_.beganNs, timed, flow, isSlowed};
+  // A forwarder's writes are those of many clients, which must not wait for each other.
+  const uint64_t batch = isWrite(opcode) && !slice_.connection->isOfNode() ? outboxes_.batch() : NO_TICKET;
+  return {&outboxes_, batch, slice_.connection->number, request.id, deadlineMs, slice_.beganNs, timed, flow, isSlowed};
 }
 
 std::optional<Status> HengeRequests::refusalOf(size_t index) const {

@@ -154,12 +154,12 @@ uint32_t Session::request(int32_t connection, std::string frame) {
   return id;
 }
 
-void Session::sendOwed(const std::function<void(int32_t, std::string_view)>& send, bool mayGather) {
+void Session::sendOwed(const std::function<void(int32_t, std::string_view)>& send, Outboxes::Gathered gathered) {
   const auto countAndSend = [&](int32_t number, std::string_view frames) {
     worker_.counters().bytesOut += frames.size();
     send(number, frames);
   };
-  outboxes_.take(countAndSend, mayGather);
+  outboxes_.take(countAndSend, gathered);
 }
 
 void Session::tellWatchers(const Watchers::Send& send) {

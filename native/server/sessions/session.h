@@ -123,8 +123,9 @@ class Session {
   bool hasNews() const { return hasControl() || leader().hasReplies() || heartbeats_.hasNews(); }
 
   // Calls send(connection, frames) for every connection that is sent frames besides the responses of its own time
-  // slices. `mayGather` is as in Outboxes::take().
-  void sendOwed(const std::function<void(int32_t, std::string_view)>& send, bool mayGather = false);
+  // slices. `gathered` is as in Outboxes::take().
+  void sendOwed(const std::function<void(int32_t, std::string_view)>& send, Outboxes::Gathered gathered = {});
+  uint64_t owedIdleNs(uint64_t nowNs) const { return outboxes_.idleNs(nowNs); }
 
   // An epoch or the time may have decided on requests that wait for replicas, although no bytes have come.
   void lookAtWaiting() {
@@ -160,7 +161,7 @@ class Session {
   Worker& worker_;
   TimeSlice slice_;  // that execute() is running
   ConnectionTable connections_;
-  Outboxes outboxes_{connections_};
+  Outboxes outboxes_{connections_, slice_.clock};
   ControlQueue control_{connections_};
   Executor executor_{worker_, outboxes_};
   Watchers watchers_{worker_};
