@@ -38,6 +38,13 @@ struct Task {
 
 // Tasks of one client for one node. Those of a slot are next to each other, and in their order.
 struct Batch {
+  // A batch of this size takes no further slot. Sharing saves little beside the copying of larger ones.
+  static constexpr size_t SHARED_BYTES_MAX = 16 * 1024;
+  // Room for a pipeline of sixteen short commands, which saves growing the batch five times.
+  static constexpr size_t BYTES_RESERVED = 1'000;
+
+  bool takesSlot(size_t slots, size_t slotsMax) const { return slots < slotsMax && bytes.size() < SHARED_BYTES_MAX; }
+
   uint16_t node = 0;
   uint64_t ticket = 0;  // names it to its sender
   uint32_t tasks = 0;

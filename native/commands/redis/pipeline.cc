@@ -18,10 +18,6 @@ using protocol::Status;
 constexpr uint64_t PAUSE_MS_MAX = 50;
 // The work of looking at a task in the queue.
 constexpr uint64_t ERRAND_NS = 4;
-// A batch of this size takes no further slot. Sharing saves little beside the copying of larger ones.
-constexpr size_t SHARED_BYTES_MAX = 16 * 1024;
-// Room for a pipeline of sixteen short commands, which saves growing the batch five times.
-constexpr size_t SHARED_BYTES_RESERVED = 1'000;
 // The ticket of a message whose response nobody waits for. No command has this number.
 constexpr uint64_t UNISSUED_TICKET = uint64_t{1} << 61;
 constexpr std::string_view UNCONFIRMED = "ERR Too few replicas confirmed the write; the command may have been applied";
@@ -29,6 +25,7 @@ constexpr std::string_view UNCONFIRMED = "ERR Too few replicas confirmed the wri
 }  // namespace
 
 void Pipeline::add(Plan plan, uint8_t version) {
+  leaveFastPath();
   const uint64_t number = nextNumber();
   Place& place = places_.emplace_back();
   place.version = version;
@@ -46,13 +43,28 @@ void Pipeline::add(Plan plan, uint8_t version) {
   else if (!step(number)) gathering_.push_back(number);
 }
 
-void Pipeline::addTask(Task&& task, uint8_t version) {
+void Pipeline::addSingle(const Single& single, uint8_t version) {
+  if (addFast(single, version)) return;
+  leaveFastPath();
+  Task task;
+  task.slot = single.slot;
+  task.isWrite = single.isWrite;
+  appendWords(&task.commands, single.words);
+  addSingleTask(std::move(task), single.beganNs, version);
+  if (single.needsLeader) requireLeader();
+}
+
+void Pipeline::addSingleTask(Task&& task, uint64_t beganNs, uint8_t version) {
   const uint64_t number = nextNumber();
-  places_.emplace_back().version = version;
+  Place& place = places_.emplace_back();
+  place.version = version;
+  place.trace.beganNs = beganNs;
+  if (task.isWrite) task.adds = Adds::VALUE;
   addErrand(std::move(task), number, 0);
 }
 
 void Pipeline::addPublished(uint8_t version) {
+  leaveFastPath();
   Place& place = places_.emplace_back();
   place.version = version;
   place.hasEffect = true;
@@ -64,6 +76,7 @@ void Pipeline::noteResult(const Place& place) {
 }
 
 uint64_t Pipeline::firstOpen() {
+  leaveFastPath();
   for (firstOpen_ = std::max(firstOpen_, firstPlace_); firstOpen_ < nextNumber(); firstOpen_++) {
     const Place& place = places_[firstOpen_ - firstPlace_];
     if (place.result.empty() && !place.hasEffect) break;
@@ -177,6 +190,7 @@ bool Pipeline::stepJobs() {
 }
 
 bool Pipeline::takeResult(std::string* result, uint8_t* version, Trace* trace) {
+  if (fastResults() != nullptr) leaveFastPath();
   if (places_.empty() || places_.front().result.empty() || !scriptMessages_.empty()) return false;
   *result = std::move(places_.front().result);
   *version = places_.front().version;
@@ -205,8 +219,10 @@ void Pipeline::holdIndexWrites() {
 
 bool Pipeline::pump(Carrier& carrier, uint64_t nowMs) {
   dueMs_ = NEVER_MS;
+  bool hasEnded = fast_ != nullptr && pumpFast(carrier, nowMs);
+  if (fast_ != nullptr) return hasEnded;
   forgetEnded();
-  bool hasEnded = publish(carrier);
+  hasEnded = publish(carrier) || hasEnded;
   hasEnded = stepJobs() || hasEnded;
   if (errands_.empty() || !scriptMessages_.empty()) return hasEnded;
   if (std::exchange(front_, firstErrand_) != firstErrand_) frontSinceMs_ = nowMs;
@@ -245,15 +261,15 @@ bool Pipeline::dispatch(Carrier& carrier, uint64_t first, std::vector<OpenBatch>
   if (head.lostAt != 0) return sendRepeat(carrier, first, node, nowMs);
   const bool awaitsFailover = head.wasNotReady && mayDegrade(head) && routes_.isFailingOver(task.slot);
   if (awaitsFailover || (task.node == 0 && routes_.hasFailed(node))) return divert(carrier, first, node, nowMs);
-  const bool mayShare = task.node == 0 && head.deadlineMs == 0 && task.commands.size() < SHARED_BYTES_MAX;
+  const bool mayShare = task.node == 0 && head.deadlineMs == 0 && task.commands.size() < Batch::SHARED_BYTES_MAX;
   const bool mayBeJoined = mayShare && &head != &errands_.back();
   bool hasEnded = false;
   auto batch = std::find_if(open->begin(), open->end(), [node](const Batch& one) { return one.node == node; });
   if (batch == open->end()) batch = open->insert(batch, {{node}});
   if (!mayShare) hasEnded = send(carrier, &*batch, nowMs);
-  if (mayBeJoined && batch->tasks == 0) batch->bytes.reserve(SHARED_BYTES_RESERVED);
+  if (mayBeJoined && batch->tasks == 0) batch->bytes.reserve(Batch::BYTES_RESERVED);
   addSlot(&*batch, first, nowMs);
-  const bool hasRoom = batch->slots < window_.sharersMax() && batch->bytes.size() < SHARED_BYTES_MAX;
+  const bool hasRoom = batch->takesSlot(batch->slots, window_.sharersMax());
   return (!(mayBeJoined && hasRoom) && send(carrier, &*batch, nowMs)) || hasEnded;
 }
 
@@ -281,6 +297,7 @@ bool Pipeline::divert(Carrier& carrier, uint64_t first, uint16_t leader, uint64_
 
 // A task is recalled once, because its own work may be what silences the leader.
 bool Pipeline::recall(uint64_t ticket) {
+  leaveFastPath();
   strand(errandAt(ticket));
   bool isNew = false;
   for (uint64_t number = ticket; number != 0; number = errandAt(number).nextInBatch) {
@@ -337,12 +354,20 @@ bool Pipeline::send(Carrier& carrier, OpenBatch* batch, uint64_t nowMs) {
   std::string outcomes;
   const Carrier::Sent sent = full.node == 0 ? Carrier::Sent::NO : carrier.carry(&full, &outcomes);
   if (full.writes > 0 && full.last->lostAt == 0) errandAt(full.ticket).sentAt = full.sentAt;
+  return hearAtOnce(full.ticket, sent, &outcomes, nowMs);
+}
+
+// Takes the end of a batch that the carrier has just got. False: it is under way.
+bool Pipeline::hearAtOnce(uint64_t ticket, Carrier::Sent sent, std::string* outcomes, uint64_t nowMs) {
   if (sent == Carrier::Sent::UNDER_WAY) return false;
-  hear(full.ticket, sent == Carrier::Sent::DONE ? Status::OK : Status::NOT_READY, outcomes, &outcomes, nowMs);
+  if (sent == Carrier::Sent::NO) hear(ticket, Status::NOT_READY, {}, nullptr, nowMs);
+  else hear(ticket, Status::OK, *outcomes, outcomes, nowMs);
   return true;
 }
 
 void Pipeline::hear(uint64_t ticket, Status status, std::string_view outcomes, std::string* spare, uint64_t nowMs) {
+  if (fast_ != nullptr && status == Status::OK && fast_->hear(ticket, outcomes, &window_)) return;
+  leaveFastPath();
   heardBytes_ += outcomes.size();
   if (status == Status::OK && outcomes.empty()) status = Status::IN_DOUBT;
   const Errand& head = errandAt(ticket);

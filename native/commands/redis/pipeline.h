@@ -6,7 +6,8 @@
 // `SET k 2` that came after it.
 //
 // Small tasks of different slots share a batch at their first try. Repeated ones travel by slot, so a slot that keeps
-// refusing holds up no other.
+// refusing holds up no other. While all commands are GETs, SETs and the like on their first try, they need neither
+// places nor tasks (fast_path.h).
 //
 //   a task ...                               is ...
 //   was refused, or could not be sent        repeated after 1 to 50 ms, for five seconds
@@ -27,6 +28,7 @@
 
 #include "../window.h"
 #include "call.h"
+#include "fast_path.h"
 #include "index_writes.h"
 #include "repeats.h"
 
@@ -75,16 +77,33 @@ class Pipeline {
   };
   static constexpr size_t TRACE_BYTES_MAX = 192;
 
+  // A command that is one operation (direct.h).
+  struct Single {
+    const Words& words;
+    uint16_t slot;
+    bool isWrite;
+    bool needsLeader;  // see requireLeader()
+    uint64_t beganNs;  // as in Trace
+  };
+
   // `budget` is that of whichever quantum is running.
   Pipeline(Routes& routes, Budget& budget, WriteCounts& counts) : routes_(routes), budget_(budget), counts_(counts) {}
 
-  bool isEmpty() const { return places_.empty(); }
-  bool accepts() const { return places_.size() < COMMANDS_MAX && bytes() < Window::BYTES_MAX && !hasBarrier_; }
-  size_t bytes() const { return bytes_ + places_.size() * sizeof(Place) + errands_.size() * sizeof(Errand); }
+  bool isEmpty() const { return places_.empty() && fast_ == nullptr; }
+  bool accepts() const { return size() < COMMANDS_MAX && bytes() < Window::BYTES_MAX && !hasBarrier_; }
+  size_t bytes() const {
+    if (fast_ != nullptr) return fast_->bytes();
+    return bytes_ + places_.size() * sizeof(Place) + errands_.size() * sizeof(Errand);
+  }
   // `version` is that of RESP in which the reply is to be.
   void add(Plan plan, uint8_t version);
-  // The same for a plan that is one task.
-  void addTask(Task&& task, uint8_t version);
+  // The same for a command that is one operation.
+  void addSingle(const Single& single, uint8_t version);
+  // Whether further commands can join those on the fast path, as long as pump() is not called.
+  bool isFillingFastPath() const { return fast_ != nullptr && !fast_->isRouted(); }
+  // The fast path, if the first command is on it and has a result. takeResult() would end the fast path for that.
+  const FastPath* fastResults() const { return fast_ != nullptr && fast_->hasResult() ? fast_.get() : nullptr; }
+  void popFastResult();
   // Keeps the command that was added last from being a degraded read.
   void requireLeader() { places_.back().needsLeader = true; }
   // Adds a PUBLISH that is under way, with nextNumber() as its ticket.
@@ -96,7 +115,7 @@ class Pipeline {
 
   // Commands are numbered from the connection's first one on. This is the first whose result was not taken.
   uint64_t firstNumber() const { return firstPlace_; }
-  uint64_t nextNumber() const { return firstPlace_ + places_.size(); }
+  uint64_t nextNumber() const { return firstPlace_ + size(); }
   // The first command that has not taken effect; nextNumber(): all have.
   uint64_t firstOpen();
   // Notes that the running barrier has taken effect, although it has no result yet.
@@ -171,6 +190,14 @@ class Pipeline {
     bool isDegraded = false;
   };
 
+  size_t size() const { return fast_ == nullptr ? places_.size() : fast_->size(); }
+  bool addFast(const Single& single, uint8_t version);
+  bool pumpFast(Carrier& carrier, uint64_t nowMs);
+  void leaveFastPath() {
+    if (fast_ != nullptr) unfoldFastPath();
+  }
+  void unfoldFastPath();
+  void addSingleTask(Task&& task, uint64_t beganNs, uint8_t version);
   Errand& errandAt(uint64_t number) { return errands_[number - firstErrand_]; }
   void addErrand(Task&& task, uint64_t place, size_t index);
   bool step(uint64_t place);
@@ -188,6 +215,7 @@ class Pipeline {
   void addSlot(OpenBatch* batch, uint64_t first, uint64_t nowMs);
   static void enlist(OpenBatch* batch, Errand& errand, uint64_t number);
   bool send(Carrier& carrier, OpenBatch* batch, uint64_t nowMs);
+  bool hearAtOnce(uint64_t ticket, Carrier::Sent sent, std::string* outcomes, uint64_t nowMs);
   uint64_t hearSlot(uint64_t first, protocol::Status* status, std::string_view* outcomes, std::string* spare,
                     uint64_t nowMs);
   void takeOutcome(Errand& errand, protocol::Status status, std::string results, uint64_t nowMs);
@@ -205,6 +233,7 @@ class Pipeline {
   Routes& routes_;
   Budget& budget_;
   WriteCounts& counts_;
+  std::unique_ptr<FastPath> fast_;  // has all commands, or is nullptr
   std::deque<Place> places_;
   uint64_t firstPlace_ = 0;  // the number of the front one
   uint64_t firstOpen_ = 0;   // at most firstOpen()

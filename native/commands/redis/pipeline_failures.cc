@@ -39,6 +39,7 @@ void Pipeline::giveUp(Errand& errand) {
 }
 
 void Pipeline::countUnfinished() {
+  leaveFastPath();
   for (const Errand& errand : errands_) {
     if (errand.state == Errand::State::DONE || !changesKeys(errand.task)) continue;
     (errand.lostAt != 0 || errand.state == Errand::State::SENT ? counts_.uncertain : counts_.dropped)++;
@@ -141,6 +142,7 @@ void Pipeline::hearRepeat(uint64_t first, Status status, std::string_view outcom
 
 void Pipeline::noteClosed(uint64_t nowMs) {
   if (presence_ != Presence::OPEN) return;
+  leaveFastPath();
   forgetEnded();
   const uint64_t waitedMs = front_ == firstErrand_ ? nowMs - frontSinceMs_ : 0;
   presence_ = waitedMs >= (isStranded() ? GIVEN_UP_STRANDED_MS : GIVEN_UP_MS) ? Presence::GIVEN_UP : Presence::CLOSED;

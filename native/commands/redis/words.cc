@@ -101,13 +101,22 @@ void appendWord(std::string* to, std::string_view word) {
 }
 
 void appendWords(std::string* to, const Words& words) {
-  size_t bytes = sizeof(uint32_t);
-  for (const std::string_view word : words) bytes += sizeof(uint32_t) + word.size();
+  const size_t bytes = packedBytesOf(words);
   makeRoom(to, bytes);
   to->resize(to->size() + bytes);
-  char* at = store(to->data() + to->size() - bytes, static_cast<uint32_t>(words.size()));
+  packWords(to->data() + to->size() - bytes, words);
+}
+
+size_t packedBytesOf(const Words& words) {
+  size_t bytes = sizeof(uint32_t);
+  for (const std::string_view word : words) bytes += sizeof(uint32_t) + word.size();
+  return bytes;
+}
+
+void packWords(char* to, const Words& words) {
+  to = store(to, static_cast<uint32_t>(words.size()));
   for (const std::string_view word : words)
-    at = std::copy(word.begin(), word.end(), store(at, static_cast<uint32_t>(word.size())));
+    to = std::copy(word.begin(), word.end(), store(to, static_cast<uint32_t>(word.size())));
 }
 
 size_t takeCount(std::string_view* from) {

@@ -37,6 +37,9 @@ std::string textOfDouble(double number);
 void appendCount(std::string* to, size_t count);
 void appendWord(std::string* to, std::string_view word);
 void appendWords(std::string* to, const Words& words);
+size_t packedBytesOf(const Words& words);
+// Writes packedBytesOf(words) bytes.
+void packWords(char* to, const Words& words);
 // These take from the front of *from. False: it does not begin with a whole one.
 // Hot path: it runs for each field of a hash and each member of a sorted set.
 inline bool takeWord(std::string_view* from, std::string_view* word) {

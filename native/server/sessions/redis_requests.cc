@@ -51,9 +51,7 @@ uint64_t clockMsOf(Worker& worker, uint16_t node) {
 }
 
 // A replica may have an older value than the one that WATCH has seen, and EXEC would not notice.
-void requireLeaderIfWatching(RedisState& conversation) {
-  if (!conversation.client.watched.empty()) conversation.pipeline.requireLeader();
-}
+bool needsLeader(const redis::Client& client) { return !client.watched.empty(); }
 
 }  // namespace
 
@@ -105,7 +103,7 @@ size_t RedisRequests::run(std::string_view bytes) {
     if (!conversation.accepts() || isCrowding || parts_.backPressure.throttles(connection, slice_.nowMs))
       slice_.flags |= OutputFlag::WAIT;
     else if (!slice_.hasRoom() || (used > 0 && slice_.isSliceOver())) slice_.flags |= OutputFlag::MORE;
-    const size_t taken = slice_.flags == 0 ? take(conversation, bytes.substr(used)) : 0;
+    const size_t taken = slice_.flags == 0 ? takeRun(conversation, bytes.substr(used)) : 0;
     if (taken == 0) break;
     used += taken;
   }
@@ -136,15 +134,34 @@ bool RedisRequests::pump(RedisState& conversation) {
 // True: it has written something.
 bool RedisRequests::flush(RedisState& conversation) {
   GrowingBuffer& replies = conversation.replies;
-  const auto room = static_cast<size_t>(slice_.end - slice_.out);
   const uint64_t nowNs = slice_.clock();
+  const bool hasWritten = flushFast(conversation, nowNs);
+  const auto room = static_cast<size_t>(slice_.end - slice_.out);
   while (replies.size() <= room && encode(conversation, nowNs) && !slice_.budget.isSpent()) continue;
-  if (replies.isEmpty()) return false;
+  if (replies.isEmpty()) return hasWritten;
   const size_t bytes = replies.view().copy(slice_.out, room);
   slice_.out += bytes;
   replies.consume(bytes);
   if (conversation.hasReplies()) slice_.flags |= OutputFlag::MORE;
   return true;
+}
+
+// Writes the replies of the fast path straight to the output. True: it has written some. HOT: no allocation.
+bool RedisRequests::flushFast(RedisState& conversation, uint64_t nowNs) {
+  redis::Pipeline& pipeline = conversation.pipeline;
+  const redis::FastPath* fast = pipeline.fastResults();
+  if (fast == nullptr || conversation.hasReplies() || !conversation.pushes.isEmpty()) return false;
+  if (parts_.logger.wants(nowNs - fast->start.beganNs)) return false;
+  const char* const before = slice_.out;
+  for (; fast != nullptr; fast = pipeline.fastResults()) {
+    const redis::Part result = fast->nextResult();
+    if (resp::PART_HEAD_BYTES + result.bytes.size() > static_cast<size_t>(slice_.end - slice_.out)) break;
+    slice_.out = resp::encodePart(slice_.out, result, fast->start.version);
+    slice_.budget.spendWords(1);
+    pipeline.popFastResult();
+  }
+  slice_.budget.spendBytes(static_cast<size_t>(slice_.out - before));
+  return slice_.out != before;
 }
 
 // Encodes the next part of the replies. False: no result is ready.
@@ -206,6 +223,17 @@ void RedisRequests::noteError(std::string_view command, std::string_view error) 
   slice_.budget.spendRequest(0);
   const std::string client = redis::labelOf(connection.redis->client);
   redis::noteRefusal(worker_, command, error, client, parts_.logger.address(connection));
+}
+
+// Takes a batch of commands, and further ones that can travel with it on the fast path. Returns the bytes that it used.
+size_t RedisRequests::takeRun(RedisState& conversation, std::string_view bytes) {
+  size_t used = 0;
+  size_t taken = 0;
+  do {
+    used += taken = take(conversation, bytes.substr(used));
+  } while (taken > 0 && used < bytes.size() && conversation.pipeline.isFillingFastPath() && conversation.accepts() &&
+           slice_.hasRoom());
+  return used;
 }
 
 // Takes a batch of commands, which ends with the first one that is not an operation. Returns the bytes that it used.
@@ -350,17 +378,13 @@ void RedisRequests::planOperation(RedisState& conversation, size_t index) {
   redis::Words& words = commands_[index].words;
   words[1] = operations_[index].key;
   slice_.budget.spendWords(words.size());
-  redis::Task task;
-  task.slot = parts_.routes.slotOfKey(words[1]);
+  const uint16_t slot = parts_.routes.slotOfKey(words[1]);
   // The pipeline looks for the slot's leader when it has all commands of the time slice.
-  __builtin_prefetch(&worker_.view().slots[task.slot]);
-  __builtin_prefetch(&worker_.view().replicaSet(task.slot));
-  task.isWrite = isWrite(operations_[index].opcode);
-  task.adds = task.isWrite ? redis::Adds::VALUE : 0;
-  redis::appendWords(&task.commands, words);
-  conversation.pipeline.addTask(std::move(task), conversation.client.version);
-  requireLeaderIfWatching(conversation);
-  conversation.pipeline.lastTrace().beganNs = slice_.beganNs;
+  __builtin_prefetch(&worker_.view().slots[slot]);
+  __builtin_prefetch(&worker_.view().replicaSet(slot));
+  const redis::Client& client = conversation.client;
+  const bool writes = isWrite(operations_[index].opcode);
+  conversation.pipeline.addSingle({words, slot, writes, needsLeader(client), slice_.beganNs}, client.version);
 }
 
 void RedisRequests::plan(RedisState& conversation, const redis::Words& words, std::string* packed) {
@@ -373,7 +397,7 @@ void RedisRequests::plan(RedisState& conversation, const redis::Words& words, st
   redis::Plan plan = redis::planFor(client, node_, words, packed);
   if (!client.login) {
     conversation.pipeline.add(std::move(plan), client.version);
-    requireLeaderIfWatching(conversation);
+    if (needsLeader(client)) conversation.pipeline.requireLeader();
     if (client.isAuthenticated) conversation.pipeline.lastTrace() = std::move(trace);
     return;
   }

@@ -80,11 +80,13 @@ class RedisRequests final : private redis::Carrier {
   bool advance(RedisState& conversation);
   bool pump(RedisState& conversation);
   bool flush(RedisState& conversation);
+  bool flushFast(RedisState& conversation, uint64_t nowNs);
   bool encode(RedisState& conversation, uint64_t nowNs);
   static void presentError(RedisState& conversation, const redis::Pipeline::Trace& trace);
   void log(const redis::Pipeline::Trace& trace, std::string_view result, uint64_t nowNs);
   void noteError(std::string_view command, std::string_view error);
   size_t take(RedisState& conversation, std::string_view bytes);
+  size_t takeRun(RedisState& conversation, std::string_view bytes);
   size_t takeOversized(RedisState& conversation, const resp::Parsed& part);
   resp::Parsed parse(RedisState& conversation, std::string_view bytes, size_t index);
   bool readOperation(const redis::Client& client, size_t index);
