@@ -7,7 +7,7 @@
  * The read that finds the marker missing brings the token of its fill lease. Callers then wait for one round trip:
  *
  *   1. read the group's marker and the clock at `quorum`    the marker is known
- *      probe both at their leaders                           some values are known to be dead, also if a replica is slow
+ *      probe both at their leaders                           some values are known to be dead, without any replica
  *   2. store the marker with its token, and refill the group's
  *
  * A token comes before the read at `quorum`. An invalidation that the read does not show yet deletes the marker later,

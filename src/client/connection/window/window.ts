@@ -5,8 +5,8 @@
  *   call ──▶ its lane has room? ──▶ the pipeline's batch
  *                 └ no ──▶ waits in the lane ──▶ a response makes room, or it is shed (lane.ts)
  *
- * Every call keeps to the window of its lane (window-size.ts), so a job holds up no call of another kind. A ticket doubles
- * the processor time of a small call. So while nothing waits, one ticket stands for several such calls.
+ * Every call keeps to the window of its lane (window-size.ts), so a job holds up no call of another kind. A ticket
+ * doubles the processor time of a small call. So while nothing waits, one ticket stands for several such calls.
  */
 
 import { isKeyed, Opcode } from '../../../protocol/index.js';
