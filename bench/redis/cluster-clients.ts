@@ -8,13 +8,13 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { Cluster } from 'ioredis';
 import { createCluster } from 'redis';
 import { PYTHON } from '../../rig/paths.js';
 import { SLOTS } from '../../src/ring/index.js';
 import { HENGE, startServers } from '../compare/contenders/index.js';
-import { findGenerator } from '../compare/parts/forwarding.js';
 import { installedRedis } from '../measure/programs.js';
 import { type Case, type Measurement, versus } from '../suite.js';
 import { DEPTH } from './forwarding.js';
@@ -56,8 +56,9 @@ const REFRESHERS: Readonly<Record<string, (url: string) => Promise<number[]>>> =
 export const clusterClients: Case = {
   name: 'cluster',
   async measure(context) {
-    const [program, generator] = [installedRedis(context), findGenerator()];
-    if (program === undefined || generator === undefined) return [];
+    const program = installedRedis(context);
+    if (program === undefined) return [];
+    const generator = join(dirname(program.server), 'redis-benchmark');
     const henge = await startServers(context, HENGE, SHAPE, { henge: ['--redis-cluster=127.0.0.1:0'] });
     const redis = await startServers(context, program, SHAPE);
     const sides: [Side, Side] = [
