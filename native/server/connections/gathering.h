@@ -21,6 +21,8 @@ class Gathering {
   // A hold lasts half as long as its write has waited, within these limits: on busy nodes acknowledgements spread.
   static constexpr uint64_t HOLD_NS_MIN = 1'000'000;
   static constexpr uint64_t HOLD_NS_MAX = 4'000'000;
+  // A client takes equal latencies of slow writes for distance, and would open its window. So those are not held.
+  static constexpr uint64_t WAITED_NS_MAX = 50'000'000;
   // Single holds also time out on a busy machine, where they save most.
   static constexpr uint32_t TIMEOUTS_MAX = 4;
   // A slow replica then delays the responses of other replicas once in this time.
@@ -48,7 +50,7 @@ class Gathering {
 
   // Begins or continues a hold. False: the outbox is to be sent now.
   bool hold(uint64_t nowNs) {
-    if (nowNs < pausedUntilNs_) return false;
+    if (nowNs < pausedUntilNs_ || nowNs - beganNs > WAITED_NS_MAX) return false;
     if (heldUntilNs_ == 0) heldUntilNs_ = nowNs + std::clamp((nowNs - beganNs) / 2, HOLD_NS_MIN, HOLD_NS_MAX);
     if (nowNs < heldUntilNs_) return true;
     heldUntilNs_ = 0;
