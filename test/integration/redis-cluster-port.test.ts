@@ -156,3 +156,20 @@ test("node-redis' commands on all masters see each key once", async () => {
   await redis.flushAll();
   expect(await plain.dbsize()).toBe(0);
 });
+
+test('SCAN and a flush also cover the slots that a node has lost, which its client may not know', async () => {
+  const scanned = async (node: Redis): Promise<string[]> => (await node.scanStream().toArray()).flat();
+  await fill();
+  await Promise.all([scanned(a), scanned(b)]);
+  const before = await scanned(a);
+  await cluster.command('demote', 'b');
+  await expect.poll(() => b.dbsize(), { timeout: 30_000 }).toBe(0);
+  expect(new Set([...before, ...(await scanned(b))])).toEqual(new Set(KEYS));
+  expect(await scanned(b)).toEqual([]);
+
+  await expect.poll(() => a.dbsize(), { timeout: 30_000 }).toBe(KEYS.length);
+  await cluster.command('promote', 'b');
+  await expect.poll(() => a.dbsize(), { timeout: 30_000 }).toBe(keysOf('a').length);
+  expect(await a.flushall()).toBe('OK');
+  expect(await plain.dbsize()).toBe(0);
+}, 120_000);

@@ -13,9 +13,9 @@ size_t bytesOf(const std::string& text) { return text.size() <= INLINE_BYTES ? 0
 
 size_t Client::bytes() const {
   // This names every field, so a new one does not compile until somebody has decided how it counts.
-  [[maybe_unused]] const auto& [itsId, ofCluster, itsVersion, itsDatabase, itsName, itsLibraryName, itsLibraryVersion,
-                                itsUser, authenticated, sharedRights, itsLogin, closing, inMulti, multiSpoilt,
-                                refusedSet, itsQueued, itsQueuedCount, itsReach, itsWatched, watchSpoilt,
+  [[maybe_unused]] const auto& [itsId, ofCluster, itsVisits, itsVersion, itsDatabase, itsName, itsLibraryName,
+                                itsLibraryVersion, itsUser, authenticated, sharedRights, itsLogin, closing, inMulti,
+                                multiSpoilt, refusedSet, itsQueued, itsQueuedCount, itsReach, itsWatched, watchSpoilt,
                                 itsSubscriptions, itsPatterns, itsShardChannels, published, follows] = *this;
   size_t bytes = bytesOf(itsName) + bytesOf(itsLibraryName) + bytesOf(itsLibraryVersion) + bytesOf(itsUser) +
                  bytesOf(itsQueued) + itsWatched.capacity() * sizeof(Watched);

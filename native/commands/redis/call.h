@@ -64,7 +64,8 @@ struct Login {
 struct Client {
   int64_t id = 0;
   bool isOfCluster = false;  // it is on the cluster port (slot_map.h)
-  uint8_t version = 2;       // of RESP
+  SlotMap::Visits visits;
+  uint8_t version = 2;  // of RESP
   int database = 0;
   std::string name;
   std::string libraryName;

@@ -19,7 +19,8 @@ uint64_t nextOf(const Part& part) { return static_cast<uint64_t>(part.number); }
 
 ClusterScan::ClusterScan(const Call& call, Wanted wanted, uint64_t position)
     : position_(position), routes_(call.node.routes), wanted_(std::move(wanted)), rights_(call.client.rights),
-      ownSlots_(call.client.isOfCluster ? call.node.slotMap.ownSlots() : ""), asksAll_(ownSlots_.empty()) {}
+      ownSlots_(call.client.isOfCluster ? call.node.slotMap.slotsOwnedSince(wanted_.ownedSince) : ""),
+      asksAll_(ownSlots_.empty()) {}
 
 size_t ClusterScan::bytes() const {
   size_t bytes = result.size() + wanted_.pattern.size() + wanted_.type.size() + ownSlots_.size();

@@ -17,6 +17,7 @@ class ClusterScan : public Job {
     std::string type;
     bool isCounted = false;
     uint64_t keysPerStep = UINT32_MAX;
+    uint32_t ownedSince = SlotMap::NOW;  // on the cluster port
   };
 
   ClusterScan(const Call& call, Wanted wanted, uint64_t position);

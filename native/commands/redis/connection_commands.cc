@@ -118,6 +118,7 @@ std::string reset(Client& client, const Node& node) {
   Client fresh;
   fresh.id = client.id;
   fresh.isOfCluster = client.isOfCluster;
+  fresh.visits = client.visits;
   fresh.isAuthenticated = !node.settings.needsUser;
   fresh.isClosing = client.isClosing;
   fresh.hasPublished = client.hasPublished;

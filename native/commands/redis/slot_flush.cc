@@ -11,8 +11,9 @@ namespace {
 
 class SlotFlush final : public Job {
  public:
-  SlotFlush(Node& node, int database, std::unique_ptr<Job> whole)
-      : routes_(node.routes), epoch_(routes_.epoch()), slots_(node.slotMap.ownSlots()), nodes_(routes_.nodes()),
+  SlotFlush(const Call& call, int database, std::unique_ptr<Job> whole)
+      : routes_(call.node.routes), epoch_(routes_.epoch()),
+        slots_(call.node.slotMap.slotsOwnedSince(call.client.visits.opened)), nodes_(routes_.nodes()),
         database_(std::to_string(database)), whole_(std::move(whole)) {}
 
   size_t bytes() const override { return slots_.size() + listed_.size() + result.size(); }
@@ -95,8 +96,8 @@ class SlotFlush final : public Job {
 
 }  // namespace
 
-std::unique_ptr<Job> flushOwnSlots(Node& node, int database, std::unique_ptr<Job> whole) {
-  return std::make_unique<SlotFlush>(node, database, std::move(whole));
+std::unique_ptr<Job> flushOwnSlots(const Call& call, int database, std::unique_ptr<Job> whole) {
+  return std::make_unique<SlotFlush>(call, database, std::move(whole));
 }
 
 }  // namespace henge::redis

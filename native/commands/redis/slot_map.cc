@@ -19,16 +19,26 @@ void SlotMap::build() {
   const uint32_t count = routes_.slotCount();
   std::vector<const Member*>& leaders = built_.leaders;
   for (uint32_t slot = 0; slot < count; slot++) leaders.push_back(find(routes_.firstLeaderOf(slot)));
-  built_.ownSlots.assign((count + 7) / 8, 0);
+  number_++;
+  ownedIn_.resize(count);
   const auto known = std::find_if(leaders.begin(), leaders.end(), [](const Member* one) { return one != nullptr; });
   const Member* owner = known == leaders.end() ? find(routes_.self()) : *known;
   for (uint32_t at = 0; at < count && owner != nullptr; at++) {
     const auto slot = static_cast<uint16_t>(at);
     if (leaders[slot] != nullptr) owner = leaders[slot];
-    if (owner->number == routes_.self()) addSlot(&built_.ownSlots, slot);
+    if (owner->number == routes_.self()) ownedIn_[slot] = number_;
     if (built_.ranges.empty() || built_.ranges.back().owner != owner) built_.ranges.push_back({slot, slot, owner});
     else built_.ranges.back().last = slot;
   }
+}
+
+std::string SlotMap::slotsOwnedSince(uint32_t first) {
+  first = std::min(first, number());
+  std::string slots((ownedIn_.size() + 7) / 8, 0);
+  for (uint32_t slot = 0; slot < ownedIn_.size(); slot++) {
+    if (ownedIn_[slot] >= first) addSlot(&slots, slot);
+  }
+  return slots;
 }
 
 const std::string& SlotMap::slotsResult() {

@@ -12,6 +12,9 @@
 //   the slot is foreign                         nodes may disagree on who has the port
 //   the owner has failed                        replicas serve its reads, and its writes wait for the failover
 //   the owner is not known to be in this epoch  it could send the client back
+//
+// A client that visits all masters may have their list from an older map, and slots also move between two of its
+// visits. So SCAN and the flushes cover the slots that a node has lost since then too (Visits).
 #pragma once
 
 #include <string>
@@ -36,14 +39,27 @@ class SlotMap {
     const Member* owner;
   };
 
+  // The numbers of the maps from which on one connection's walks cover this node's slots.
+  struct Visits {
+    uint32_t opened = 0;
+    uint32_t previousScan = 0;
+    uint32_t scan = 0;
+  };
+  static constexpr uint32_t NOW = UINT32_MAX;
+
   explicit SlotMap(Routes& routes) : routes_(routes) {}
 
   void setMembers(std::vector<Member> members);
   const std::vector<Member>& members() const { return members_; }
   // They cover all slots, unless there is no member.
   const std::vector<Range>& ranges() { return built().ranges; }
-  // As in store/slot_bits.h.
-  const std::string& ownSlots() { return built().ownSlots; }
+  // Builds the map of a new epoch, and returns its number.
+  uint32_t number() {
+    built();
+    return number_;
+  }
+  // The slots that this node has owned in any map from that number on, as in store/slot_bits.h.
+  std::string slotsOwnedSince(uint32_t first);
   // The result of CLUSTER SLOTS.
   const std::string& slotsResult();
 
@@ -56,7 +72,6 @@ class SlotMap {
   struct Built {
     std::vector<Range> ranges;
     std::vector<const Member*> leaders;  // by slot; nullptr: it is foreign. Empty: the map is not built
-    std::string ownSlots;
     std::string slotsResult;  // empty: nobody has asked yet
   };
 
@@ -72,6 +87,8 @@ class SlotMap {
   std::vector<Member> members_;
   uint32_t epoch_ = 0;
   Built built_;
+  uint32_t number_ = 0;
+  std::vector<uint32_t> ownedIn_;  // by slot: the last map in which this node owned it; 0: none
   std::vector<bool> wereReady_;  // by member, at the last takeChange(); empty: the map has changed since
 };
 

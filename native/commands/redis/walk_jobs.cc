@@ -227,8 +227,11 @@ void planScan(Call& call) {
   if (!readCursor(call.words[1], &position)) return call.error("ERR invalid cursor");
   const std::optional<ScanOptions> options = readScanOptions(call.words, call.results());
   if (!options) return;
+  SlotMap::Visits& visits = call.client.visits;
+  if (call.client.isOfCluster && position == 0)
+    visits.previousScan = std::exchange(visits.scan, call.node.slotMap.number());
   const ClusterScan::Wanted wanted{call.client.database, std::string(options->pattern), options->type, false,
-                                   static_cast<uint64_t>(options->count)};
+                                   static_cast<uint64_t>(options->count), visits.previousScan};
   call.plan.job = std::make_unique<Scan>(call, wanted, position);
 }
 
@@ -256,7 +259,7 @@ void planFlush(Call& call) {
   if (words.size() > 1 && !hasMode) return call.error(Error::SYNTAX);
   const int database = isWord(words[0], "flushall") ? -1 : call.client.database;
   call.plan.job = std::make_unique<Flush>(call.node.routes, database);
-  if (call.client.isOfCluster) call.plan.job = flushOwnSlots(call.node, database, std::move(call.plan.job));
+  if (call.client.isOfCluster) call.plan.job = flushOwnSlots(call, database, std::move(call.plan.job));
 }
 
 }  // namespace henge::redis

@@ -57,7 +57,10 @@ void RedisChannels::dismiss(Connection& client) {
 }
 
 void RedisChannels::followSlots() {
-  if (channels_.topics().of(TopicKind::SHARD).size() == 0 || node_.slotMap.members().empty()) return;
+  if (node_.slotMap.members().empty()) return;
+  // The map remembers the slots of every epoch, also of one in which no client asks for it.
+  node_.slotMap.number();
+  if (channels_.topics().of(TopicKind::SHARD).size() == 0) return;
   if (node_.slotMap.takeChange()) {
     unreviewed_.clear();
     for (const Connection& one : connections_) {

@@ -75,6 +75,8 @@ void RedisRequests::open(Connection& connection, bool isOfCluster) {
   connection.redis = std::make_unique<RedisState>(parts_.routes, slice_.budget, writeCounts_);
   connection.redis->client.id = ++node_.opened * WORKER_INDEXES_MAX + worker_.store().workerIndex();
   connection.redis->client.isOfCluster = isOfCluster;
+  const uint32_t map = isOfCluster ? node_.slotMap.number() : 0;
+  connection.redis->client.visits = {map, map, map};
   connection.redis->client.isAuthenticated = !node_.settings.needsUser;
 }
 
