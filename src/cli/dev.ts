@@ -1,23 +1,25 @@
 /** `henge dev`: a whole cluster on this machine, or one in-memory node where no real one can run, until Ctrl-C. */
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import { loadAddon } from '../store/load.js';
 import { examples, parseCount, print, valueOption } from './command.js';
 import { DATA_PORT, type DevOptions, REDIS_CLUSTER_PORT, REDIS_PORT } from './dev/options.js';
 
+const PORT_MAX = 65_535;
+
 export function define(command: Command): void {
   command
     .addOption(valueOption('-n, --nodes <N>', 'number of nodes', parseCount, '3'))
-    .addOption(valueOption('--base-port <PORT>', 'data port of the first node', parseCount, String(DATA_PORT)))
-    .addOption(valueOption('--base-http-port <PORT>', 'HTTP port of the first node', parseCount, '7480'))
+    .addOption(valueOption('--base-port <PORT>', 'data port of the first node', parsePort, String(DATA_PORT)))
+    .addOption(valueOption('--base-http-port <PORT>', 'HTTP port of the first node', parsePort, '7480'))
     .option(
       '--base-redis-port <PORT>',
       `Redis port of the first node, if it is free (default: ${REDIS_PORT}, or with another --base-port any free port)`,
-      parseCount,
+      parsePort,
     )
     .option(
       '--base-redis-cluster-port <PORT>',
       `the same for clients of Redis Cluster (default: ${REDIS_CLUSTER_PORT})`,
-      parseCount,
+      parsePort,
     )
     .option('--dir <FOLDER>', 'folder for registry and logs (default: a new temporary folder)')
     .option('--memory <SIZE>', 'memory of each node', '256mb')
@@ -51,4 +53,10 @@ function obstacleToNodes(): string | undefined {
   } catch (error) {
     return (error as Error).message;
   }
+}
+
+function parsePort(text: string): number {
+  const port = parseCount(text);
+  if (port > PORT_MAX) throw new InvalidArgumentError(`A port is at most ${PORT_MAX}.`);
+  return port;
 }

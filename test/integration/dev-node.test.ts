@@ -178,6 +178,7 @@ describe('a small development node', () => {
     ['--memory=1mb', 2, 'at least 8'],
     ['--memory=much', 2, '--memory'],
     ['--base-port=70000', 2, 'at most 65535'],
+    ['--base-redis-cluster-port=70000', 2, 'at most 65535'],
     ['--nodes=1', 1, 'is in use'],
   ] as const)('is not replaced by a second one with %s', async ([word, status, text]) => {
     const finished = await henge(['dev', '--in-memory', `--base-port=${node.port}`, word]);

@@ -8,7 +8,6 @@ import { Failure, Interruption, print, UsageError } from '../command.js';
 import { bytes, table } from '../terminal.js';
 import type { DevOptions } from './options.js';
 
-const PORT_MAX = 65_535;
 const USED_OPTIONS = ['basePort', 'memory', 'inMemory'];
 
 export async function runInMemory(options: DevOptions, command: Command): Promise<void> {
@@ -21,7 +20,6 @@ export async function runInMemory(options: DevOptions, command: Command): Promis
   if (insecure) throw new UsageError('The in-memory node listens on 127.0.0.1 only; leave out --insecure.');
   if (inMemory && nodes > 1 && unused.includes('--nodes'))
     throw new UsageError('--in-memory runs one node; leave out --nodes.');
-  if (port > PORT_MAX) throw new UsageError(`--base-port must be at most ${PORT_MAX}, not ${port}.`);
 
   await using server = new DevServer({ port, memoryBytes: memoryBytesOf(options.memory) });
   await server.listen().catch(({ code }: NodeJS.ErrnoException) => {
