@@ -20,8 +20,9 @@ export function checkOptions(
     throw wrongArgument(`${whose} takes options like ${example}, not ${shown(options)}`);
   }
   for (const name in options) {
-    // Hot path: nearly every write names a ttl, and a constant name is found several times faster.
-    if (name === 'ttl' ? !('ttl' in known) : !Object.hasOwn(known, name)) onSurplus(name, known, whose);
+    // Hot path: most calls name only these two, and a constant name is found several times faster.
+    const isKnown = name === 'ttl' ? 'ttl' in known : name === 'tags' ? 'tags' in known : Object.hasOwn(known, name);
+    if (!isKnown) onSurplus(name, known, whose);
   }
   const { signal, waitUntil } = options as { signal?: Partial<AbortSignal> | null; waitUntil?: unknown };
   if (waitUntil !== undefined && typeof waitUntil !== 'function') {

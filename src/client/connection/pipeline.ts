@@ -114,6 +114,8 @@ export class Pipeline implements FrameSink, Flushed, Sender {
   hasReplicas = false;
   /** How long the oldest write in flight has waited for them, as of the last sweep. */
   replicaWaitMs = 0;
+  /** No open call has an earlier deadline. */
+  dueAt = Number.POSITIVE_INFINITY;
   /** Set when there will never be a connection again: every new call fails with it. */
   refusal: (() => HengeError) | undefined;
   readonly vitals: Vitals;
@@ -340,6 +342,7 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     if ((call.marks & (Mark.MUST_LAST | Mark.OF_LOCK)) !== 0) this.#openLevels.push(call);
     call.batchedAt = this.#steadyMs;
     call.issuedAt = this.#clockMs;
+    this.dueAt = Math.min(this.dueAt, call.deadlineAt);
     if (call.pacing !== undefined) this.window.charge(call);
     call.sequence = this.#sequence;
     this.#sequence = (this.#sequence + 1) | 0;
@@ -569,8 +572,10 @@ export class Pipeline implements FrameSink, Flushed, Sender {
     const steadyMs = this.deadlines.steady.now();
     let isBatchThinner = false;
     this.replicaWaitMs = 0;
+    this.dueAt = Number.POSITIVE_INFINITY;
     for (const call of this.#pending.calls) {
       if (call === undefined || call.isSettled) continue;
+      this.dueAt = Math.min(this.dueAt, call.deadlineAt);
       if (steadyMs - call.batchedAt > this.replicaWaitMs && this.hasReplicas && call.isWrite && !this.isUnsent(call))
         this.replicaWaitMs = steadyMs - call.batchedAt;
       if (call.deadlineAt > polledAt) continue;

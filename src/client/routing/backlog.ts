@@ -45,6 +45,7 @@ export class Backlog {
     const pipelines = Array.from(links, (link) => link.pipeline).filter(
       ({ vitals }) => vitals.streamedAt >= polledAt - slowIterationMs,
     );
+    if (pipelines.every(({ dueAt }) => dueAt > nowMs)) return;
     const endsAt = nowMs + Math.min(slowIterationMs, GRACE_MS_MAX);
     const calls = pipelines.flatMap((pipeline) => pipeline.waiting(true)).filter((call) => call.deadlineAt <= endsAt);
     const earliest = calls.reduce((at, call) => Math.min(at, call.deadlineAt), endsAt);

@@ -49,7 +49,7 @@ export interface WindowSettings {
 }
 
 /** What may go without a ticket between two calls that have one. Within `burstMs` only the bytes count. */
-const UNMEASURED = { calls: 15, bytes: 16 * 1_024, burstMs: 1 };
+const UNMEASURED = { calls: 15, bytes: 16 * 1_024, burstMs: 5 };
 /** A shorter silence says nothing, and a longer one fails usual calls anyway. */
 const SILENCE_MS = { min: 100, max: 1_000 };
 /** Bytes that count as progress. A smaller bulk call that never waits keeps its first deadline. */
