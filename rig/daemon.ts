@@ -236,7 +236,9 @@ export abstract class Daemon implements AsyncDisposable {
  * certificates go too, since Node parses them at every start: a system's bundle takes it twice as long as all the rest.
  */
 export function withoutHenge(): NodeJS.ProcessEnv {
-  const isKept = (name: string): boolean => !name.startsWith('HENGE_') && name !== 'NODE_EXTRA_CA_CERTS';
+  // HENGE_LUA_LIBRARY tells a node of 0.7.0 where this machine's Lua is.
+  const isKept = (name: string): boolean =>
+    name === 'HENGE_LUA_LIBRARY' || (!name.startsWith('HENGE_') && name !== 'NODE_EXTRA_CA_CERTS');
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => isKept(name)));
 }
 
