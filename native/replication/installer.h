@@ -43,7 +43,7 @@ class Installer {
   void resume(bool isWhole);
 
  private:
-  // What an epoch makes of a slot. Slots that are alike before it, and get the same replica set, share one.
+  // A slot's state before and after an epoch. Slots that are alike, and get the same replica set, share one.
   struct Transition {
     ReplicaSet old = {};
     SlotMoment before;

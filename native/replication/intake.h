@@ -42,7 +42,7 @@ class Intake {
                          std::string* newer);
 
  private:
-  // What is settled for a record when its segment is locked.
+  // The checks that a record has passed when its segment is locked.
   struct Admission {
     bool isLeaders = false;  // the sender leads the slot
     bool hasRoom = false;

@@ -62,7 +62,7 @@ export interface ConnectionCounts {
   readonly delivered: number;
   readonly messageGaps: number;
   readonly redisCommands: number;
-  /** Those that got MOVED. */
+  /** Redis commands that got MOVED. */
   readonly redisRedirects: number;
   /** Reads of Redis clients that replicas served, once for each slot of a command. */
   readonly redisDegradedReads: number;

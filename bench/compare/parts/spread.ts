@@ -88,7 +88,7 @@ async function start(context: CompareContext, program: Program) {
   return { contender: contenderUnder('loadgen', servers), play };
 }
 
-/** The port that gets each key: any node of Henge, or the key's master. */
+/** The port for each key. Henge's keys are spread over its nodes, and Redis' go to their masters. */
 async function portsOfKeys({ henge, redis }: Servers, keys: number): Promise<(number | undefined)[]> {
   const plain = henge?.nodes.map((node) => Number(node.redis.split(':')[1]));
   const masters = (await redis?.homes()) ?? [];

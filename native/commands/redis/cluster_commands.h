@@ -1,4 +1,4 @@
-// What clients get only on the cluster port: CLUSTER, READONLY, READWRITE, ASKING, and MOVED (slot_map.h).
+// The commands and replies that only the cluster port has: CLUSTER, READONLY, READWRITE, ASKING, and MOVED (slot_map.h).
 #pragma once
 
 #include "call.h"
@@ -15,7 +15,7 @@ inline const SlotMap::Member* targetOf(const Client& client, Node& node, std::st
   const bool mayMove = client.isOfCluster && client.watched.empty() && client.reach.isEmpty();
   return mayMove ? node.slotMap.redirectionOf(node.routes.slotOfKey(key)) : nullptr;
 }
-// That MOVED; empty: there is none.
+// The MOVED error of the command; empty: there is none.
 std::string redirectionFor(const Client& client, Node& node, std::string_view key);
 
 }  // namespace henge::redis

@@ -38,7 +38,7 @@ class FastPath {
     Version sentAt;  // as in Batch; only the first command of a batch has it
   };
 
-  // What the commands have in common.
+  // The fields that all commands of a run share.
   struct Start {
     uint64_t firstTicket;  // of the first command; the others follow
     size_t commandsMax;

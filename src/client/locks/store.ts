@@ -13,7 +13,7 @@ export const QUEUE_SUFFIX = ':queue';
 /** The key that says who holds the lock. The lock's other keys begin with it, so its hash tag puts all in one slot. */
 export const lockKeyOf = (name: string): string => `${name}${LOCK_MARK}${slotOf(name)}}`;
 
-/** What all locks of a client share. */
+/** The parts that all locks of a client share. */
 export interface LockParts extends LockEnvironment {
   readonly cluster: Cluster;
   /** The deadline of each request. */

@@ -25,7 +25,7 @@ const ACCEPTED = Buffer.alloc(0);
 type Socket = { readonly descriptor: number; readonly port: number } | undefined;
 
 export class RedisPort {
-  /** Of this node's cluster port; undefined: it has none, or does not listen yet. */
+  /** The address of this node's cluster port; undefined: it has none, or does not listen yet. */
   #clusterAddress: string | undefined;
 
   constructor(

@@ -48,7 +48,7 @@ export interface WindowSettings {
   readonly copiesIdOf?: (key: Buffer) => number;
 }
 
-/** What may go without a ticket between two calls that have one. Within `burstMs` only the bytes count. */
+/** Limits of the calls that may go without a ticket between two with one. Within `burstMs` only the bytes count. */
 const UNMEASURED = { calls: 15, bytes: 16 * 1_024, burstMs: 5 };
 /** A shorter silence says nothing, and a longer one fails usual calls anyway. */
 const SILENCE_MS = { min: 100, max: 1_000 };
