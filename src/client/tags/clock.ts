@@ -81,7 +81,8 @@ export class Clock {
    * `started`: the caller is creating the clock if it is missing, and has sent that write when this resolves.
    */
   async sure(scope: string, group: number, deadlineAt: number, started?: Promise<unknown>): Promise<string> {
-    const first = started && ((await this.#entry(scope, Level.BEST, deadlineAt)) ?? void (await started));
+    const first = started === undefined ? undefined : await this.#entry(scope, Level.BEST, deadlineAt);
+    if (first === undefined && started !== undefined) await started;
     const entry = first ?? (await this.#sureEntry(scope, deadlineAt));
     return entry === undefined ? ALWAYS : boundOf(entry, group);
   }
