@@ -1,4 +1,4 @@
-// The commands and replies that only the cluster port has: CLUSTER, READONLY, READWRITE, ASKING, and MOVED (slot_map.h).
+// Commands and replies that only the cluster port has: CLUSTER, READONLY, READWRITE, ASKING, and MOVED (slot_map.h).
 #pragma once
 
 #include "call.h"
