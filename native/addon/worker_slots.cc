@@ -112,8 +112,10 @@ napi_value slotSets(const Call& call, WorkerBox& box) {
 }
 
 napi_value unsynced(const Call& call, WorkerBox& box) {
-  return invoke<uint16_t, std::string_view, std::string_view>(
-      call, [&](auto... values) { return countUnsynced(box.memory().view(), values...); });
+  return invoke<uint16_t, std::string_view, std::string_view>(call, [&](auto... values) {
+    const std::string slots = unsyncedSlots(box.memory().view(), values...);
+    return slots.empty() ? napi_value{} : makeValue(call.env(), slots);
+  });
 }
 
 napi_value collect(const Call& call, WorkerBox& box) {
@@ -132,7 +134,7 @@ std::vector<Method> slotMethods() {
       // installing an epoch delays requests by no more than the time for one segment.
       {"install", unlocked<install>},
       {"slotSets", unlocked<slotSets>},
-      {"countUnsynced", unlocked<unsynced>},
+      {"unsyncedSlots", unlocked<unsynced>},
       {"isMaintenanceWorker", unlocked<copies<&Copies::siblings, &Siblings::isMaintenanceWorker>>},
       {"reigns", locked<copies<&Copies::slots, &SlotStates::reigns>>},
       {"peerBits", locked<copies<&Copies::catchUp, &CatchUp::peerBits>>},

@@ -146,7 +146,7 @@ void HandOver::lead(uint16_t slot, const SlotMoment& before, uint32_t rank) {
     const bool isReplaced = (peers_.slotsOf(slot, peer).whole & peers_.bitOf(slot)) != 0;
     const bool isSameArena = view_.peers[peer].incarnation.load() != 0 && !isReplaced;
     peers_.forget(slot, peer);
-    setBits(&peers_.slotsOf(slot, peer).told, peers_.bitOf(slot));
+    if (roleOf(replica.role) != ReplicaRole::AWAY) setBits(&peers_.slotsOf(slot, peer).told, peers_.bitOf(slot));
     const bool lacksNothing = (isPartner(replica.role) && isSameArena) || peer == former;
     if (lacksNothing) setBits(&peers_.slotsOf(slot, peer).synced, peers_.bitOf(slot));
     else peers_.beginWhole(slot, peer);

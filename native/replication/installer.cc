@@ -579,7 +579,7 @@ void Installer::noteCopies(uint16_t slot, const SlotMoment& before, const SlotMo
     const bool lacksNothing = isFounded || (isOldLeader && !hasLost);
     if (!lacksNothing) peers.beginWhole(slot, peer);
     // This node may have led in the epochs that it missed, and may have declared this replica in sync then.
-    if (!isFounded && !isConsecutive) setBits(&slots.told, bit);
+    if (!isFounded && !isConsecutive && roleOf(replica.role) != ReplicaRole::AWAY) setBits(&slots.told, bit);
   });
 }
 

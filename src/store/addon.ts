@@ -300,8 +300,11 @@ export interface NativeWorker
   slotSets(known?: Uint8Array): Uint8Array;
   reigns(): Reigns;
   peerBits(nodeNumber: number): PeerBits;
-  /** Counts the slots that are in both sets and not in the peer's `synced`. Much cheaper than peerBits(). */
-  countUnsynced(nodeNumber: number, led: SlotBits, held: SlotBits): number;
+  /**
+   * The slots of `led` that are not in the peer's `synced`, although they are in `held` or the peer may believe that it
+   * is in sync there. Undefined: there are none. Much cheaper than peerBits().
+   */
+  unsyncedSlots(nodeNumber: number, led: SlotBits, held: SlotBits): SlotBits | undefined;
   peerNews(nodeNumber: number): PeerNews;
   /**
    * Notes a peer's heartbeat. The watermark counts only if it is of the memory that the peer had at its last response.

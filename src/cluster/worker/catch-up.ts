@@ -11,10 +11,10 @@
  * New writes travel on the same link as always, before, between and behind the batches. Versions put them in order.
  *
  * A returning member is first asked for the writes that only it has (merges.ts). Stand-ins get old items only once the
- * epoch says that the missing member is not expected back soon. Each peer has a stream of its own. Items that a peer
- * lacks for other reasons go before those that it gets by a change of members, and only the latter have a pace
- * (pace.ts). A receiver that may run short of memory gets the items in use first, and then all items, those in use
- * again (docs/internals/replication.md, rule 31).
+ * epoch says that the missing member is not expected back soon, or if they may believe that they are in sync (rule 12).
+ * Each peer has a stream of its own. Items that a peer lacks for other reasons go before those that it gets by a change
+ * of members, and only the latter have a pace (pace.ts). A receiver that may run short of memory gets the items in use
+ * first, and then all items, those in use again (docs/internals/replication.md, rule 31).
  */
 
 import assert from 'node:assert';
@@ -161,8 +161,10 @@ export class CatchUp {
       const link = this.peers.linkTo(number) as PeerLink;
       const { epoch = Infinity } = this.#unaccepted.get(link) ?? {};
       if (epoch < survey.layout.epoch && this.#unaccepted.delete(link)) this.declareAgain(survey, number);
-      if (this.env.native.countUnsynced(number, survey.sets.led, survey.layout.copiesOf(number)) === 0) continue;
-      if (this.#declareComplete(survey, number) && !this.#legs.has(number)) this.#beginLeg(survey, number);
+      const lacking = this.#lacking(survey, number);
+      if (lacking === undefined) continue;
+      this.#declare(survey.layout, number, withoutBits(lacking, this.env.native.peerBits(number).missed));
+      if (!this.#legs.has(number)) this.#beginLeg(survey, number, lacking);
     }
     this.#endMerging(survey);
   }
@@ -195,27 +197,18 @@ export class CatchUp {
     const repeats = isSeries ? again.repeats + 1 : 0;
     const pauseMs = backoffMs(repeats, { firstMs: DECLARE_AGAIN_FIRST_MS, msMax: DECLARE_AGAIN_MS_MAX });
     this.#again.set(number, { atMs: nowMs + pauseMs, repeats });
-    const slots = bothBits(survey.sets.led, survey.layout.copiesOf(number));
-    this.#declare(survey.layout, number, bothBits(slots, this.env.native.peerBits(number).synced));
+    this.#declare(survey.layout, number, bothBits(survey.sets.led, this.env.native.peerBits(number).synced));
   }
 
-  /** Slots that a peer should have, and is not known to have. */
-  #lacking(survey: Survey, number: number, { synced }: PeerBits): SlotBits {
+  /** Slots that a peer should have, and is not known to have. Undefined: there are none. */
+  #lacking(survey: Survey, number: number): SlotBits | undefined {
+    const wanted = this.env.native.unsyncedSlots(number, survey.sets.led, survey.layout.copiesOf(number));
     // Until the peer has responded, the notes about it in shared memory may be about a memory that is gone.
-    if (this.parts.heartbeats.incarnationOf(number) === undefined) return noSlots(this.env.arena.slots);
-    const wanted = withoutBits(bothBits(survey.sets.led, survey.layout.copiesOf(number)), synced);
+    if (wanted === undefined || this.parts.heartbeats.incarnationOf(number) === undefined) return undefined;
     const leg = this.#legs.get(number);
     const idle = leg === undefined || leg.isHotOnly ? wanted : withoutBits(wanted, leg.slots);
-    return isNoSlot(idle) ? idle : withoutBits(idle, this.parts.merges.unmerged(survey, number));
-  }
-
-  /** Declares the slots in which the peer lacks nothing. False: it is known to have every slot that it should have. */
-  #declareComplete(survey: Survey, number: number): boolean {
-    const bits = this.env.native.peerBits(number);
-    const lacking = this.#lacking(survey, number, bits);
-    if (isNoSlot(lacking)) return false;
-    this.#declare(survey.layout, number, withoutBits(lacking, bits.missed));
-    return true;
+    const lacking = withoutBits(idle, this.parts.merges.unmerged(survey, number));
+    return isNoSlot(lacking) ? undefined : lacking;
   }
 
   #declare({ epoch }: Layout, number: number, slots: SlotBits): void {
@@ -232,10 +225,10 @@ export class CatchUp {
   }
 
   /** Begins none if the peer needs nothing, moves are paused, or the peer has yet to report its free memory. */
-  #beginLeg(survey: Survey, number: number): void {
+  #beginLeg(survey: Survey, number: number, lacking: SlotBits): void {
     const census = this.#takeCensus(number);
     const bits = this.env.native.peerBits(number);
-    const due = bothBits(this.#lacking(survey, number, bits), bits.missed);
+    const due = bothBits(lacking, bits.missed);
     const repairs = withoutBits(due, survey.layout.slotsOf(number, ReplicaRole.RECEIVER));
     const isMove = isNoSlot(repairs);
     if (isMove && (isNoSlot(due) || this.parts.pace.isPaused)) return;

@@ -3,6 +3,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { DROP_DELAY_MS } from '../../../src/cluster/index.js';
 import { Opcode, requestFrame, Status } from '../../../src/protocol/index.js';
 import { Copies } from '../../support/copies.js';
+import type { CopyWorker } from '../../support/copy-node.js';
 
 const QUORUM = 1;
 const [A, B, C, D] = [1, 2, 3, 4];
@@ -45,6 +46,67 @@ describe('a quorum write that waits at a joining node when its replica dies', ()
     const statuses = replies.map((reply) => reply()?.status);
     expect(statuses).toContain(Status.NOT_ENOUGH_REPLICAS);
     expect(statuses).not.toContain(Status.OK);
+  });
+});
+
+/** The links between living nodes on which one end is owed old writes, or refuses `nearest` reads. */
+function laggingLinks(): string[] {
+  return [...copies.nodes].flatMap(([from, { workers }]) =>
+    [...copies.nodes.keys()].flatMap((to) => {
+      if (to === from) return [];
+      const { isAhead, owedMs } = (workers[0] as CopyWorker).native.readLink(to);
+      return isAhead || owedMs > 0 ? [`${from} to ${to}`] : [];
+    }),
+  );
+}
+
+describe('a stand-in that may believe it is in sync does not hold the watermark back', () => {
+  it('after a suspended join has handed its slots back', () => {
+    writesWaitingAtJoiner();
+    suspendJoin();
+    copies.advance(5_000);
+    expect(laggingLinks()).toEqual([]);
+  });
+
+  it('after its leader has missed an epoch', () => {
+    copies = new Copies([...'abc'], 2, { workers: 1 });
+    copies.lose(B);
+    copies.change({ [B]: 'away' }, { told: [C] });
+    copies.change({});
+    copies.advance(5_000);
+    expect(laggingLinks()).toEqual([]);
+  });
+
+  it('after it was filled, and has missed writes in an epoch that fills no stand-ins', () => {
+    copies = new Copies([...'abc'], 2, { workers: 1 });
+    copies.lose(B);
+    for (const isFilling of [true, false]) {
+      copies.change({ [B]: 'away' }, { isFilling });
+      copies.advance(2_000);
+    }
+    copies.cutUnder(A, C, () => {
+      for (const key of KEYS) copies.set(key, 'v');
+    });
+    copies.heal();
+    copies.advance(5_000);
+    expect(laggingLinks()).toEqual([]);
+  });
+});
+
+describe('a member that is away', () => {
+  it('is owed nothing by a leader that has missed an epoch', () => {
+    copies = new Copies([...'abc'], 2, { workers: 1 });
+    copies.lose(B);
+    copies.change({ [B]: 'away' }, { told: [C] });
+    copies.change({});
+    copies.advance(2_000);
+    expect(copies.node(A).workers[0]?.native.readLink(B).owedMs).toBe(0);
+  });
+
+  it('is owed nothing by the target of a hand-over', () => {
+    writesWaitingAtJoiner();
+    suspendJoin();
+    expect([A, C].map((number) => copies.node(number).workers[0]?.native.readLink(B).owedMs)).toEqual([0, 0]);
   });
 });
 

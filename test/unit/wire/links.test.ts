@@ -133,15 +133,22 @@ describe('a link', () => {
 });
 
 describe('slots', () => {
-  it('are counted as unsynced if they are in both sets and were not declared in sync', () => {
+  it('are unsynced if they are in both sets and were not declared in sync', () => {
     const { worker } = joined().leader;
     const everyByte = (bits: number): Buffer => Buffer.alloc(ALL_SLOTS.length, bits);
     worker.declareSynced(COPY, everyByte(0b0001));
-    expect(worker.countUnsynced(COPY, everyByte(0b0111), everyByte(0b1011))).toBe(SLOTS / 8);
-    expect(worker.countUnsynced(COPY, ALL_SLOTS, everyByte(0b0001))).toBe(0);
-    expect(worker.countUnsynced(COPY, ALL_SLOTS, Buffer.alloc(1, 0xff))).toBe(7);
+    expect(worker.unsyncedSlots(COPY, everyByte(0b0111), everyByte(0b1011))).toEqual(everyByte(0b0010));
+    expect(worker.unsyncedSlots(COPY, ALL_SLOTS, everyByte(0b0001))).toBeUndefined();
+    expect(worker.unsyncedSlots(COPY, ALL_SLOTS, Buffer.alloc(1, 0xff))).toEqual(everyByte(0).fill(0xfe, 0, 1));
     const tooLong = Buffer.alloc(SLOTS, 0xff);
-    expect(worker.countUnsynced(COPY + 100, tooLong, tooLong)).toBe(SLOTS);
+    expect(worker.unsyncedSlots(COPY + 100, tooLong, tooLong)).toEqual(ALL_SLOTS);
+  });
+
+  it('are unsynced if they were declared in sync and have missed writes since, held or not', () => {
+    const { worker } = joined().leader;
+    const declared = worker.declareSynced(COPY, Buffer.alloc(ALL_SLOTS.length, 0b0001));
+    worker.failCatchUp(COPY, ALL_SLOTS, 0);
+    expect(worker.unsyncedSlots(COPY, ALL_SLOTS, NOTHING)).toEqual(declared);
   });
 
   it('are led by one node and joining on the other, until that one is declared in sync', () => {
