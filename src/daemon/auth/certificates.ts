@@ -24,8 +24,8 @@ export class Certificates {
   readonly #followers: (() => void)[] = [];
   /** Why connections with other members fail since the last renewal. Set by membership/renewal-check.ts. */
   whyPeersRefuse: string | undefined;
-  /** The host at which clients are told to reach this node. */
-  advertisedHost: string | undefined;
+  /** The hosts at which clients are told to reach this node. */
+  advertisedHosts: readonly string[] = [];
   /** Whether the cluster has other nodes. Assumed until the node knows its cluster. */
   hasPeers = (): boolean => true;
   /** The stamp of the files when they were last read. */
@@ -125,8 +125,8 @@ export class Certificates {
     if (this.#hasBeenFit && this.#whyUnusable(this.#unfitness) === undefined && this.state.whyInvalid === undefined) {
       const why = this.#whyUnusable(unfit);
       if (why !== undefined) throw new Error(why);
-      const host = this.advertisedHost;
-      if (host !== undefined && hasName(this.#pems, host) && !hasName(pems, host)) {
+      const host = this.advertisedHosts.find((one) => hasName(this.#pems, one) && !hasName(pems, one));
+      if (host !== undefined) {
         throw new Error(`${this.files.certificate} no longer names ${host}, at which clients reach this node`);
       }
       if (isAll) throw new Error(`${loss}; to rename a node, keep an old name for one renewal`);

@@ -480,7 +480,8 @@ export class Daemon implements NodeState {
     const { config, registry, face, membership } = this.parts;
     const { self } = membership;
     const whereabouts = whereaboutsOf(config, { ...this.#ports, http: face.http.address.port });
-    if (face.certificates) face.certificates.advertisedHost = parseHostPort(whereabouts.address)?.host;
+    const hosts = [whereabouts.address, whereabouts.redisCluster ?? ''].flatMap((at) => parseHostPort(at)?.host ?? []);
+    if (face.certificates) face.certificates.advertisedHosts = hosts;
     const record = await changeMember(registry, self, (found) => ({ ...found, ...self, ...whereabouts }));
     // If the registry is lost before the watch has read this record, the control plane restores it.
     if (record !== undefined) this.#plane.onRecord(record);

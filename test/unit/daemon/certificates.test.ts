@@ -52,6 +52,16 @@ test.each<[string, () => unknown]>([
   expect(renewed(change)).toMatchObject({ isTaken: false, whyNotRenewed: expect.stringContaining(cause) });
 });
 
+test('a renewal must keep every host to which clients are sent', () => {
+  const { whyNotRenewed } = renewed((certificates) => {
+    root.issue('node', { hosts: ['127.0.0.1', 'cluster-port'] });
+    certificates.renew();
+    certificates.advertisedHosts = ['127.0.0.1', 'cluster-port'];
+    root.issue('node', { hosts: ['127.0.0.1'] });
+  });
+  expect(whyNotRenewed).toContain('no longer names cluster-port, at which clients reach this node');
+});
+
 test('trust in an intermediate authority does not extend to its root', () => {
   expect(renewed(() => root.issue('node'), team, team)).toMatchObject({ isTaken: false, whyUnfit: undefined });
 });
