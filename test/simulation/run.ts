@@ -15,6 +15,7 @@ import type { Operation } from './check/history.js';
 import { checkImports } from './check/imports.js';
 import { checkLevelOne, checkLinearizable } from './check/keys.js';
 import { checkLeaders } from './check/leaders.js';
+import { checkLinks } from './check/links.js';
 import { checkLoads } from './check/loads.js';
 import { checkLocks } from './check/locks.js';
 import { checkMembers } from './check/members.js';
@@ -415,7 +416,7 @@ async function converges(world: World, workload: Work): Promise<boolean> {
 export function whyNotSettled(world: World, workload: Pick<Work, 'open'>): string | undefined {
   if (workload.open > 0) return `${workload.open} calls are open`;
   if (world.clients.some(({ lateDeletes }) => lateDeletes > 0)) return 'a failed delete is not delivered';
-  return whyNotWhole(world) ?? checkQuotas(world)[0] ?? checkPlacement(world)[0];
+  return whyNotWhole(world) ?? checkQuotas(world)[0] ?? checkPlacement(world)[0] ?? checkLinks(world)[0];
 }
 
 /** Undefined if the wanted nodes are the members, and all say that their copies are in sync. */

@@ -6,6 +6,7 @@
  * node that sealed it: either it takes writes again, or it knows that the other node does.
  */
 
+import { FrameReader } from '../../../src/client/connection/frame-reader.js';
 import type { TopologyView } from '../../../src/cluster/index.js';
 import { isNoSlot, slotsOf } from '../../../src/cluster/worker/slot-bits.js';
 import { Opcode, readHandedSlots, readRequest, readResponse } from '../../../src/protocol/index.js';
@@ -51,6 +52,8 @@ export class Moves {
   /** The longest time that a slot was sealed. */
   longestMs = 0;
   readonly #sealed = new Map<string, Map<number, number>>();
+  /** A reader for each connection of a peer, because the network may split frames. */
+  readonly #readers = new WeakMap<object, FrameReader>();
   #told: (moment: Moment) => void = () => {};
   #toldOfLeader: (name: string, slots: readonly number[]) => void = () => {};
 
@@ -112,11 +115,23 @@ export class Moves {
     if (framesOf(bytes).some(isBatch)) this.tell({ phase: 'streaming', source: name, receiver: this.#newcomer(name) });
   }
 
-  /** A node has responded to these frames of another node, which may have handed slots over to it. */
-  onResponse(node: Named, native: NativeWorker, bytes: Buffer): void {
-    for (const frame of framesOf(bytes)) {
-      if (opcodeOf(frame) === Opcode.HANDOVER) this.#led(node, native, readRequest(frame, 0).value);
+  /** A node has responded to these bytes of another node, which may have handed slots over to it. */
+  onResponse(node: Named, native: NativeWorker, socket: object, bytes: Buffer): void {
+    const reader = this.#readers.getOrInsertComputed(socket, () => this.#readerFor(node, native));
+    for (let at = 0; at < bytes.length;) {
+      const count = bytes.copy(reader.space(), 0, at);
+      if (!reader.read(count)) throw new Error(`${node.name} got a malformed frame from a peer`);
+      at += count;
     }
+  }
+
+  #readerFor(node: Named, native: NativeWorker): FrameReader {
+    const takeFrame = (bytes: Buffer, _: DataView, at: number, end: number): boolean => {
+      const frame = bytes.subarray(at, end);
+      if (opcodeOf(frame) === Opcode.HANDOVER) this.#led(node, native, readRequest(frame, 0).value);
+      return true;
+    };
+    return new FrameReader({ takeFrame }, Number.POSITIVE_INFINITY);
   }
 
   /** A node tells clients of slots that it has handed over. It must not serve them any more. */

@@ -407,7 +407,7 @@ export class SimWorker {
     else if (this.#earlyVotes && number !== 0) this.#earlyVotes.take(connection, bytes);
     else if (isGreeted && this.#early) this.#takeEarly(connection, bytes, this.#early);
     else this.#execute(connection, number === 0 ? bytes : mutatedPeerRequests(bytes, this.#mutations));
-    if (number !== 0) this.#node.world.moves.onResponse(this.#node, this.native, bytes);
+    if (number !== 0) this.#node.world.moves.onResponse(this.#node, this.native, socket, bytes);
     this.#settle();
   }
 
