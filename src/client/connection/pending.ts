@@ -55,7 +55,10 @@ export class PendingCalls {
   rejuvenate(): void {
     if (this.#added < 2 * this.calls.length) return;
     this.#added = 0;
-    this.calls = this.calls.slice();
+    const old = this.calls;
+    this.calls = old.slice();
+    // In the old generation it would keep its calls and their results until a major GC.
+    old.fill(undefined);
   }
 
   find(id: number): Call | undefined {

@@ -79,6 +79,20 @@ export class KeyRead {
 
 keepShape(new KeyRead(0));
 
+/** It waits for the write, and is a class for the same reason. */
+class LoadedValue implements Filled {
+  readonly isLoaded = true;
+
+  constructor(
+    readonly value: unknown,
+    readonly encoded: Filled['encoded'],
+    readonly output: unknown,
+    readonly tagging: Filled['tagging'],
+  ) {}
+}
+
+keepShape(new LoadedValue(BLANK, BLANK, BLANK, BLANK));
+
 /** The value, or the error of a read. Each caller handles that by its own `onCacheError`. */
 export type Outcome = Filled | { readonly cacheError: unknown };
 
@@ -270,13 +284,7 @@ export class Flight implements Batched {
 
       const ending = tags.end();
       const stamped = ending !== undefined && 'then' in ending ? await ending : ending;
-      const filled = {
-        value: shared.value,
-        encoded: shared.encoded,
-        output,
-        tagging: stamped?.tagging,
-        isLoaded: true,
-      };
+      const filled = new LoadedValue(shared.value, shared.encoded, output, stamped?.tagging);
       const freshMs = ttlMsOf(task, shown);
       this.stampError = stamped?.error;
       const obstacle = this.stampError ?? this.#lackOfLease();

@@ -37,7 +37,8 @@ export class Load extends Ticket {
   constructor(permits: Permits, task: LoadCall, isBackground: boolean) {
     super(permits, task, isBackground);
     const others = open.get(task.id);
-    if (others === undefined) open.set(task.id, [this]);
+    // A literal would be pretenured (base/young.ts).
+    if (others === undefined) open.set(task.id, Array.of(this));
     else others.push(this);
   }
 

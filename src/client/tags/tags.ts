@@ -114,9 +114,11 @@ export class Tags {
       const text = near.marker(key, () => cluster.read(key, { as: ResultKind.KEPT, deadlineAt, bulk: 'crowd', lease }));
       return new MarkerRead(scope, text, refill, clock.refused);
     }
-    const how = { as: ResultKind.VALUE, deadlineAt, bulk: 'crowd', level, lease, sharing: this.#unsent } as const;
-    const fetch = (): MarkerRead => new MarkerRead(scope, cluster.read(key, how), refill, clock.refused);
-    const fetched = this.#unsent.add(scope, tag, level, deadlineAt, fetch);
+    const fetched = this.#unsent.add(scope, tag, level, deadlineAt, () => {
+      // Outside this function, `refill` would keep the literal until the response (base/young.ts).
+      const how = { as: ResultKind.VALUE, deadlineAt, bulk: 'crowd', level, lease, sharing: this.#unsent } as const;
+      return new MarkerRead(scope, cluster.read(key, how), refill, clock.refused);
+    });
     if (isNear) void fetched.responded.then(() => this.#watchOuter(fetched));
     return fetched;
   }

@@ -5,6 +5,7 @@
  * Hot path: it reads in place, and allocates little besides the value.
  */
 
+import { youngArray } from '../../base/young.js';
 import { decodeText } from '../text.js';
 import { extensionOf, taggedOf } from './extensions.js';
 import { Extension, RECORD_KEYS_MAX, Token } from './format.js';
@@ -122,7 +123,7 @@ class Reader {
   #array(length: number): unknown[] {
     this.#itemsLeft -= length;
     if (this.#itemsLeft < 0) throw truncated();
-    const items = new Array<unknown>(length);
+    const items = youngArray<unknown>(length);
     for (let i = 0; i < length; i++) items[i] = this.read();
     return items;
   }
