@@ -438,8 +438,13 @@ export class Pipeline implements FrameSink, Flushed, Sender {
 
   /** A node must not run a request whose caller has long given up. */
   #updateDeadlines(nowMs: number): void {
-    for (const { buffer, start, deadlineAt } of this.#open(false))
-      writeDeadline(buffer.view, start, Math.max(1, this.deadlines.msLeft(deadlineAt, nowMs)));
+    const { calls } = this.#pending;
+    // Until V8 has optimized such a rare function, an iterator would allocate an object for each index.
+    for (let index = 0; index < calls.length; index++) {
+      const call = calls[index];
+      if (call === undefined || call.isSettled || !this.#isInBatch(call)) continue;
+      writeDeadline(call.buffer.view, call.start, Math.max(1, this.deadlines.msLeft(call.deadlineAt, nowMs)));
+    }
   }
 
   /** Judges the batch right before it is written, since its calls may be older than the hello. True: some failed. */
@@ -568,12 +573,20 @@ export class Pipeline implements FrameSink, Flushed, Sender {
    * Fails the calls whose deadline has passed. The indexes of sent calls stay taken while a response may still come.
    */
   expire(): void {
+    this.replicaWaitMs = 0;
+    // A busy app has often read all responses, and filled the next batch.
+    if (this.#owed > 0 || this.dueAt <= this.deadlines.polledAt) this.#expireCalls();
+    this.window.sweep();
+  }
+
+  #expireCalls(): void {
     const { polledAt, isBehind } = this.deadlines;
     const steadyMs = this.deadlines.steady.now();
     let isBatchThinner = false;
-    this.replicaWaitMs = 0;
     this.dueAt = Number.POSITIVE_INFINITY;
-    for (const call of this.#pending.calls) {
+    const { calls } = this.#pending;
+    for (let index = 0; index < calls.length; index++) {
+      const call = calls[index];
       if (call === undefined || call.isSettled) continue;
       this.dueAt = Math.min(this.dueAt, call.deadlineAt);
       if (steadyMs - call.batchedAt > this.replicaWaitMs && this.hasReplicas && call.isWrite && !this.isUnsent(call))
@@ -593,7 +606,6 @@ export class Pipeline implements FrameSink, Flushed, Sender {
       if (!isUnsent && isOwnDelay && (!isBehind || this.isHeldBack)) this.vitals.timedOut();
     }
     if (isBatchThinner) this.#rewrite();
-    this.window.sweep();
   }
 
   fillsLink(steadyMs: number): boolean {
