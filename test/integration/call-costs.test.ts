@@ -3,6 +3,7 @@ import { Socket } from 'node:net';
 import { promiseHooks } from 'node:v8';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
+import { HengeRateLimitStore } from '../../src/adapters/rate-limit/index.js';
 import { HengeSessionStore } from '../../src/adapters/session/index.js';
 import { Henge } from '../../src/index.js';
 import { TestCluster } from '../support/cluster.js';
@@ -86,6 +87,19 @@ it('a session write costs what is pinned here', async () => {
 it('a plain object is read first, since its id may be in use', async () => {
   const costs = await cheapestOf((n, done) => store.set(`plain${n}`, { ...session }, done));
   expect(costs).toEqual({ requests: 2, writes: 2, promises: 16 });
+});
+
+it('a session load costs what is pinned here', async () => {
+  await store.set('loaded', { ...session });
+  expect(await cheapestOf((_, done) => store.get('loaded', done))).toEqual({ requests: 1, writes: 1, promises: 7 });
+});
+
+it('a hit of a rate limiter costs what is pinned here', async () => {
+  const limits = new HengeRateLimitStore(client, { name: 'api' });
+  limits.init({ windowMs: 60_000 });
+  const costs = await cheapestOf((_, done) => void limits.increment('visitor').then(() => done(), done));
+  // The call of `then` above makes one.
+  expect({ ...costs, promises: costs.promises - 1 }).toEqual({ requests: 1, writes: 1, promises: 7 });
 });
 
 async function cheapestOf(call: (n: number, done: (error?: unknown) => void) => void): Promise<Costs> {

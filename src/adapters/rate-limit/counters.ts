@@ -18,18 +18,18 @@ export class Counters {
   /** Counts a hit. If `penaltyOf` returns milliseconds for the new count, the window ends that long from now. */
   add(given: string, windowMs: number, penaltyOf?: (current: number) => number | undefined): Promise<Hits> {
     const key = keyOf(given);
-    return this.scope.runOn(key, async (keys) => {
-      const { value, ttlMs } = await this.scope.protecting((protect) =>
-        keys.incrementEntry(key, 1, { ttl: finiteTtl(windowMs), protect, local: true }),
-      );
-      // A refund can take a counter below zero for a moment.
-      const current = Math.max(value, 1);
-      // A counter that somebody wrote without an expiry would lock its user out for good.
-      const newMs = penaltyOf?.(current) ?? (Number.isFinite(ttlMs) ? undefined : windowMs);
-      if (newMs === undefined) return { current, ttl: ttlMs };
-      const ttl = finiteTtl(newMs);
-      await keys.touch(key, ttl);
-      return { current, ttl };
+    return this.scope.runOn(key, (keys) => {
+      const count = (protect: boolean) =>
+        keys.incrementEntry(key, 1, { ttl: finiteTtl(windowMs), protect, local: true });
+      return this.scope.protecting(count).then(({ value, ttlMs }) => {
+        // A refund can take a counter below zero for a moment.
+        const current = Math.max(value, 1);
+        // A counter that somebody wrote without an expiry would lock its user out for good.
+        const newMs = penaltyOf?.(current) ?? (Number.isFinite(ttlMs) ? undefined : windowMs);
+        if (newMs === undefined) return { current, ttl: ttlMs };
+        const ttl = finiteTtl(newMs);
+        return keys.touch(key, ttl).then(() => ({ current, ttl }));
+      });
     });
   }
 

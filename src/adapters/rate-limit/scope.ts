@@ -29,27 +29,23 @@ export class Scope {
 
   /** If `work` fails for a foreign value under `key`, that is deleted, and `work` runs again. */
   runOn<T>(key: string, work: (keys: Keyspace) => Promise<T>): Promise<T> {
-    return this.run(async (keys) => {
-      try {
-        return await work(keys);
-      } catch (error) {
+    return this.run((keys) =>
+      work(keys).catch(async (error) => {
         if (!isForeign(error)) throw error;
         this.connection.warnings.foreign();
         await keys.delete(key, LOCAL);
         return work(keys);
-      }
-    });
+      }),
+    );
   }
 
   /** By default a full reserve fails no request, or a flood of keys would lock all new visitors out. */
-  async protecting<T>(write: (protect: boolean, wasRefused: boolean) => Promise<T>): Promise<T> {
-    try {
-      return await write(this.protect ?? true, false);
-    } catch (error) {
+  protecting<T>(write: (protect: boolean, wasRefused: boolean) => Promise<T>): Promise<T> {
+    return write(this.protect ?? true, false).catch((error) => {
       if (this.protect !== undefined || !(error instanceof HengeError && error.code === 'PROTECTED_FULL')) throw error;
       this.connection.warnings.once('HENGE_RESERVE_FULL', FULL);
       return write(false, true);
-    }
+    });
   }
 
   run<T>(work: (keys: Keyspace) => Promise<T>): Promise<T> {

@@ -19,6 +19,12 @@ interface Prototypes {
   readonly cookie: object;
 }
 
+/** A cookie's `expires`, and the time that it was found to mean. */
+interface Parsed {
+  readonly expires: unknown;
+  readonly expiry: number | undefined;
+}
+
 export interface Restored {
   readonly session: object;
   /** The browser may hold the cookie without its attributes. */
@@ -38,7 +44,7 @@ export class ExpressSessions {
   };
 
   /** A session of the request with the stored data. `data` gets its cookie too, as in express-session's stores. */
-  restore(request: object, data: SessionData): Restored {
+  restore(request: object, data: SessionData, parsed?: Parsed): Restored {
     const stored = cookieOf(data) ?? {};
     const { maxAge } = stored;
     // Only an app that took the cookie for a plain object, and so sent it without attributes, has stored `maxAge`.
@@ -47,7 +53,7 @@ export class ExpressSessions {
     if (this.#prototypes === undefined) this.#newCookie(request);
     const prototypes = this.#prototypes as Prototypes;
     const attributes = lost.length === 0 ? stored : { ...stored, ...Object.fromEntries(lost) };
-    data.cookie = cookieWith(prototypes.cookie, attributes);
+    data.cookie = cookieWith(prototypes.cookie, attributes, parsed);
     const session = new prototypes.session.constructor(request, data);
     const isDamaged = maxAge !== undefined || lost.length > 0;
     // express-session compares the session with `data` to see a change. After one, it sends the cookie again.
@@ -69,7 +75,7 @@ export class ExpressSessions {
   }
 }
 
-function cookieWith(prototype: object, stored: Cookie): Cookie {
+function cookieWith(prototype: object, stored: Cookie, parsed: Parsed | undefined): Cookie {
   const cookie = Object.create(prototype);
   // express-session gives these to a loaded cookie that lacks them.
   cookie.path = '/';
@@ -79,8 +85,9 @@ function cookieWith(prototype: object, stored: Cookie): Cookie {
     if (!isDerived && name !== 'expires' && name !== 'originalMaxAge') cookie[name] = stored[name];
   }
   const { expires = null, originalMaxAge = null } = stored;
+  const time = parsed !== undefined && expires === parsed.expires ? parsed.expiry : expires;
   // The order matters: setting `expires` changes `originalMaxAge`.
-  cookie.expires = expires ? new Date(expires as string) : expires;
+  cookie.expires = expires ? new Date(time as string) : expires;
   cookie.originalMaxAge = originalMaxAge;
   return cookie;
 }

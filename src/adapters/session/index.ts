@@ -117,14 +117,14 @@ export class HengeSessionStore extends Emitter {
     id: string,
     callback?: SessionCallback<Session | null>,
   ): Promise<Session | null> {
-    return this.#run(callback, async (records) => {
-      const loaded = await records.load(id);
+    const sessionOf = (loaded: Loaded | undefined): Session | null => {
       if (loaded === undefined) return null;
       // A record outlives its cookie by a moment. @fastify/session would regenerate it, and fail once it has gone.
       if (generationOf(loaded.data) !== undefined && (loaded.expiry ?? Infinity) <= Date.now()) return null;
       this.#histories.set(loaded.data, new LoadHistory(id, loaded));
       return loaded.data as Session;
-    });
+    };
+    return this.#run(callback, (records) => records.load(id).then(sessionOf));
   }
 
   set(id: string, session: object, callback?: SessionCallback): Promise<void> {
@@ -215,11 +215,11 @@ export class HengeSessionStore extends Emitter {
   /** For express-session: gives the request a session made of what `get` has found. */
   createSession<Session>(request: object, data: object): Session {
     if (this.#express === undefined) throw new HengeError('INVALID_ARGUMENT', 'pass the store to session() first');
-    const { session, isDamaged } = this.#express.restore(request, data as SessionData);
     const history: History = this.#histories.get(data) ?? {
       id: (request as ExpressRequest).sessionID ?? '',
       standing: 'loaded',
     };
+    const { session, isDamaged } = this.#express.restore(request, data as SessionData, history.loaded);
     this.#histories.set(session, isDamaged ? { ...history, unchanged: withoutCookie(session) } : history);
     (request as ExpressRequest).session = session;
     return session as Session;

@@ -63,6 +63,8 @@ export class Loaded {
   readonly cookie: Cookie;
   /** The expiry of the cookie in `data`. */
   readonly expiry: number | undefined;
+  /** The same as that cookie has it. */
+  readonly expires: unknown;
 
   constructor(
     readonly stored: Stored,
@@ -74,6 +76,7 @@ export class Loaded {
     this.cookie = { ...data.cookie };
     this.expiry = caughtUp(this.cookie, cookieExpiry, stored.expiresAt);
     if (this.expiry !== cookieExpiry) (data.cookie as { expires: unknown }).expires = formatDate(this.expiry as number);
+    this.expires = data.cookie?.expires;
   }
 }
 
