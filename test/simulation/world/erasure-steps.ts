@@ -25,6 +25,8 @@ export interface RedisStep extends Outcome {
   readonly isConditional?: true;
   /** The step puts the key's token under `$other`, or under `$key` in the next database. */
   readonly copiesTo?: 'other' | 'database';
+  /** The step deletes `$other` if it finds no key, as Redis does with the destination of an empty result. */
+  readonly deletesTargetIfEmpty?: true;
 }
 
 const REPLACES = { adds: '$new', erases: true } as const;
@@ -116,6 +118,6 @@ export const SET_NEXT: readonly RedisStep[] = [
   ...['SREM $key $old', 'SPOP $key'].map((words): RedisStep => ({ words, ...DELETES, isConditional: true })),
   { words: 'SDIFFSTORE $key $key $key', ...DELETES },
   { words: 'SMOVE $key $other $old', ...DELETES, copiesTo: 'other', isConditional: true },
-  { words: 'SUNIONSTORE $other $key', copiesTo: 'other', isConditional: true },
-  { words: 'SINTERSTORE $other $key', copiesTo: 'other', isConditional: true },
+  { words: 'SUNIONSTORE $other $key', copiesTo: 'other', isConditional: true, deletesTargetIfEmpty: true },
+  { words: 'SINTERSTORE $other $key', copiesTo: 'other', isConditional: true, deletesTargetIfEmpty: true },
 ];

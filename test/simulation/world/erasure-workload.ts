@@ -269,6 +269,8 @@ export class ErasureWorkload {
     const hasMissed = isRefused && !target;
     this.#note({ ...call, key: nameOf(place), adds, erases: step.erases && 'key', hasMissed, isBlind, isDurable });
     if (target) this.#note({ ...call, key: nameOf(target), adds: old, isDurable });
+    if (target && step.deletesTargetIfEmpty && (isRefused || ended.outcome === 'unknown'))
+      this.#note({ ...call, key: nameOf(target), erases: 'key', outcome: ended.outcome, isDurable });
     return call.outcome === 'ok' ? adds : undefined;
   }
 
