@@ -14,11 +14,13 @@ import type { SimNode } from './world/node.js';
 import type { WorldOptions } from './world/parts.js';
 import { RedisConnection, type Reply } from './world/redis-connection.js';
 
-const PAGE = readFileSync(new URL('../../docs/concepts/guarantees.md', import.meta.url), 'utf8');
+const readPage = (path: string): string => readFileSync(new URL(`../../docs/${path}`, import.meta.url), 'utf8');
+const GUARANTEES = readPage('concepts/guarantees.md');
+const DEPLOYMENT = readPage('operating/deployment.md');
 
 /** The times in the page's row that begins with these words. */
-function timesOf(row: string): number[] {
-  const line = PAGE.split('\n').find((text) => text.startsWith(`| ${row}`)) ?? '';
+function timesOf(page: string, row: string): number[] {
+  const line = page.split('\n').find((text) => text.startsWith(`| ${row}`)) ?? '';
   return Array.from(line.matchAll(/(\d+) s \|/g), ([, seconds]) => 1_000 * Number(seconds));
 }
 
@@ -27,7 +29,7 @@ const all = (value: unknown): unknown[] => KEYS.map(() => value);
 
 // The simulated registry is the same for all three. registry.test.ts holds the real ones to its contract.
 describe.for(['folder', 'etcd', "Kubernetes' API"])('with the lease of %s, writes resume in the stated time', (row) => {
-  const [ttlMs = 0, killedMs, silentMs, latestMs, fencedMs] = timesOf(row);
+  const [ttlMs = 0, killedMs, silentMs, latestMs, fencedMs] = timesOf(GUARANTEES, row);
 
   it.for([
     { fate: 'killed', onPartition: 'serve', msMax: killedMs },
@@ -395,8 +397,8 @@ describe('without replicas, the slots of a dead node', () => {
   });
 });
 
-describe.for([3_000, 10_000])('with a lease of %i ms, the page has the default of', (ttlMs) => {
-  const statedMs = (row: string): number => timesOf(row).at(ttlMs === 3_000 ? -2 : -1) ?? Number.NaN;
+describe.for([3_000, 10_000])('with a lease of %i ms, the manual has the default of', (ttlMs) => {
+  const statedMs = (row: string): number => timesOf(DEPLOYMENT, row).at(ttlMs === 3_000 ? -2 : -1) ?? Number.NaN;
   const expectStated = (row: string, ms: number): void => expect(Math.abs(ms - statedMs(row))).toBeLessThan(250);
 
   it("a lock's ttl and wait", async () => {
