@@ -114,7 +114,7 @@ export const Opcode = {
   REPLICATE: 0x40,
   /**
    * Some of a node's items, for a copy that lacks them. Extras: u32 epoch. Value: item records
-   * (docs/internals/protocol.md). Responses: OK, even if there was no room for some of them; BUSY; STALE. The OK may
+   * (see ITEM_RECORD_BYTES). Responses: OK, even if there was no room for some of them; BUSY; STALE. The OK may
    * have a value: u32 nanoseconds from this batch to the next one of a move.
    */
   ITEMS: 0x41,
@@ -257,7 +257,10 @@ export const Purpose = {
   COUNT_SHIFT: 3,
 } as const;
 
-/** The meaning of a record of a note, or of the log for other regions: docs/internals/protocol.md, "Regions". */
+/**
+ * The meaning of a record of a note, or of the log for other regions (regions/log-records.ts). CHANGE is a delete, or
+ * any write but a set. CLEAR stays within one Redis database. A follower takes an unknown kind for a GAP.
+ */
 export const NoteKind = { SET: 0, CHANGE: 1, TAG: 2, CLEAR: 3, CLEAR_ALL: 4, GAP: 5 } as const;
 
 /** docs/internals/protocol.md, section 6. */

@@ -1,7 +1,7 @@
 /**
- * The formats of notes and of the log's batches (docs/internals/protocol.md, "Regions"). Both are lists of log records:
+ * The formats of notes and of the log's batches. Both are lists of log records:
  *
- *   record: u8 NoteKind | u16 length | key, prefix, or for a tag: u64 ms of staleness and the key of its marker
+ *   record: u8 NoteKind | u16 length | key, prefix, reason of a gap, or u64 ms of staleness and a tag marker's key
  *   batch: f64 number | 8 bytes id | 8 bytes id of the batch before | records
  *
  * The ids chain the batches. A log that was lost, or went back and continued differently, does not fit a follower's id.
