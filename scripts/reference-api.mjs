@@ -23,8 +23,14 @@ const FIRST = ['Henge', 'Keyspace', 'ConnectOptions'];
 /** Exported parts of larger interfaces. Their members are shown in the table of the whole. */
 const FOLDED = [
   ...['CallDefault', 'Compression', 'Connection', 'HotKeys', 'Large', 'Loading', 'Near', 'Routing', 'Value'],
-  ...['Stamp', 'Store', 'Tag'],
+  ...['LateDelete', 'Stamp', 'Store', 'Tag'],
 ].map((name) => `${name}Options`);
+/** Types that an app never uses itself: the adapters take them from their frameworks, or give them to those. */
+const FOR_FRAMEWORKS = [
+  ...['HengeDriver', 'HengeLayer', 'SessionCallback', 'ExpressHits', 'FastifyCallback', 'FastifyStore'],
+  ...['ThrottlerRecord', 'CacheControl', 'Durations', 'FunctionEntry', 'ReadContext', 'RequestHeaders'],
+  ...['ResponseEntry', 'ServerContext', 'WriteContext'],
+];
 const COLUMNS_MAX = 120;
 
 const API = `# The client's API
@@ -33,10 +39,12 @@ const API = `# The client's API
 [adapters.md](adapters.md) has the other entry points.`;
 const ADAPTERS = `# The adapters' API
 
-[integrations.md](../integrations/integrations.md) shows each adapter in use.
-A \`ClientSource\` or \`ClientOrUrl\` is
-a client, a URL, or the [options of a client](api.md#connectoptions). Methods that only the framework
-calls are left out here.`;
+[integrations.md](../integrations/integrations.md) shows each adapter in use. Every adapter takes a
+[\`ClientSource\`](api.md#clientsource): a client, a URL, or the options of a client. Without one, it finds its cluster
+by \`HENGE_URL\` or \`HENGE_SEEDS\`. It closes only a client that it made. Most members that only the framework uses are
+left out here.`;
+/** What the adapters' comments say for an editor's tooltip, and the page says once, above. */
+const SAID_ABOVE = /^Without a `source`, the \w+ finds its cluster by HENGE_URL or HENGE_SEEDS\.$/;
 
 /** @param {string} scratch an empty folder */
 export async function apiPages(scratch) {
@@ -84,9 +92,7 @@ function exportsOf(module) {
     if (FIRST.includes(one.name)) return FIRST.indexOf(one.name);
     return FIRST.length + (one.kindOf(ReflectionKind.Interface | ReflectionKind.TypeAlias) ? 1 : 0);
   };
-  return module.children
-    .filter(({ name }) => !FOLDED.includes(name))
-    .toSorted((a, b) => rank(a) - rank(b) || a.name.localeCompare(b.name, 'en'));
+  return module.children.toSorted((a, b) => rank(a) - rank(b) || a.name.localeCompare(b.name, 'en'));
 }
 
 function* render(parts, isClient) {
@@ -101,15 +107,31 @@ function* render(parts, isClient) {
     anchors.set(anchor, count + 1);
     return `[${code(title)}](#${anchor}${count > 0 ? `-${count}` : ''})`;
   };
+  const hasSection = ({ name }) => !FOLDED.includes(name) && (isClient || !FOR_FRAMEWORKS.includes(name));
   const index = parts.map(({ title, exports }) => [
     linkTo(title, `Entry point ${title}`),
-    exports.map((one) => linkTo(nameOf(one))).join(', '),
+    exports
+      .filter(hasSection)
+      .map((one) => linkTo(nameOf(one)))
+      .join(', '),
   ]);
   yield table(['import from', 'exports'], index);
   for (const { title, exports } of parts) {
     yield `## Entry point ${code(title)}`;
-    for (const one of exports) yield* sectionOf(one, isClient);
+    const { main = [], minor = [] } = Object.groupBy(exports, (one) => (hasSection(one) ? 'main' : 'minor'));
+    for (const one of main) yield* sectionOf(one, isClient);
+    if (minor.length > 0) yield* isClient ? foldedSection(minor) : frameworkSection(minor);
   }
+}
+
+function* foldedSection(types) {
+  yield '### Parts of options';
+  yield `These types are parts of the options above: ${types.map(({ name }) => code(name)).join(', ')}.`;
+}
+
+function* frameworkSection(types) {
+  yield '### Types for the framework';
+  yield types.map((one) => `- ${code(one.name)}: ${demand(one, textOf(one))}`).join('\n');
 }
 
 function* sectionOf(one, isClient) {
@@ -119,9 +141,12 @@ function* sectionOf(one, isClient) {
   if (one.signatures) return yield* callableOf(one);
   if (one.kindOf(ReflectionKind.TypeAlias)) return yield* [block([aliasOf(one)]), demand(one, textOf(one))];
   yield demand(one, textOf(one));
-  const bases = (one.extendedTypes ?? []).filter(isShown);
-  const baseLink = (type) => (isClient ? `[${code(type.name)}](#${type.name.toLowerCase()})` : code(String(type)));
-  if (bases.length > 0) yield `It also has the members of ${bases.map(baseLink).join(' and ')}.`;
+  const bases = basesOf(one);
+  const baseLink = (type) =>
+    isClient
+      ? `[${code(String(type).replace(/^(\w+)<\w>$/, '$1'))}](#${baseOf(type).name.toLowerCase()})`
+      : code(String(type));
+  if (bases.length > 0) yield `It extends ${bases.map(baseLink).join(' and ')}.`;
   const inherited = new Set(bases.flatMap(membersOf));
   const isOwn = (member) => !(member.inheritedFrom && inherited.has(member.name));
   const isConstructor = (member) => member.kindOf(ReflectionKind.Constructor);
@@ -138,19 +163,21 @@ function* sectionOf(one, isClient) {
   }
 }
 
-/** A base type that the pages have a section for, alone or in `Omit`. */
-function isShown(type) {
-  return !FOLDED.includes(type.name) && membersOf(type).length > 0;
+/** The base types that the pages have a section for. A folded one stands for its own bases. */
+function basesOf({ extendedTypes = [] }) {
+  return extendedTypes.flatMap((type) => {
+    if (FOLDED.includes(type.name)) return basesOf(type.reflection ?? {});
+    return membersOf(type).length > 0 ? [type] : [];
+  });
 }
 
-function membersOf(type) {
-  const base = type.name === 'Omit' ? type.typeArguments[0] : type;
-  return (base.reflection?.children ?? []).map(({ name }) => name);
-}
+const baseOf = (type) => (['Omit', 'Partial'].includes(type.name) ? type.typeArguments[0] : type);
+const membersOf = (type) => (baseOf(type).reflection?.children ?? []).map(({ name }) => name);
 
 function* callableOf(member) {
   yield block(member.signatures.map(signatureOf));
-  yield demand(member, summaryOf(member));
+  const summary = demand(member, summaryOf(member));
+  if (!SAID_ABOVE.test(summary)) yield summary;
 }
 
 function signatureOf({ node, parent, type }) {

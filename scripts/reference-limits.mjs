@@ -133,7 +133,7 @@ const redisKeyBytes = () =>
 
 const redis = () => [
   '## Redis port',
-  'A command beyond a limit gets an error. A whole hash or sorted set must also fit into one value.',
+  'A command beyond a limit gets an error.',
   limits(
     ['a key', inUnits(redisKeyBytes(), SIZES)],
     ['a value, by default and if `--memory` allows it', bytes('src/protocol/hello.ts#REDIS_VALUE_BYTES_DEFAULT')],

@@ -51,14 +51,17 @@ export function reportSections({ checker, typeOf }) {
   const linkTo = (title) => `[${title}](#${title.toLowerCase().replaceAll(' ', '-')})`;
   const links = REPORTS.map(([title, type]) => [typeOf(type), linkTo(title)]);
   const sections = REPORTS.flatMap(([title, type, text]) => {
-    const rows = rowsOf(typeOf(type), '', { checker, shown: new Map(links) });
-    return [`### ${title}`, text, table(['field', 'type', 'notes'], [...rows])];
+    const rows = rowsOf(typeOf(type), '', { checker, shown: new Map(links), explained: new Map() });
+    return [`### ${title}`, text, table(['field', 'type', 'notes'], joinEqual(rows.filter(saysSomething)))];
   });
   return ['## JSON reports', 'A field that ends in `?` may be absent.', ...sections].join('\n\n');
 }
 
-/** A row for each field, also of nested objects. `shown` has the text for the types that have their rows elsewhere. */
-function* rowsOf(parent, prefix, { checker, shown }) {
+/**
+ * A row for each field, also of nested objects. `shown` has the text for the types that have their rows elsewhere, and
+ * `explained` the first path of each field that several types inherit.
+ */
+function* rowsOf(parent, prefix, { checker, shown, explained }) {
   for (const field of checker.getPropertiesOfType(parent)) {
     const declared = checker.getTypeOfSymbol(field);
     const mayBe = (flag) => membersOf(declared).some(({ flags }) => flags & flag);
@@ -67,15 +70,31 @@ function* rowsOf(parent, prefix, { checker, shown }) {
     const type = isList ? checker.getTypeArguments(present)[0] : present;
     const path = `${prefix}${field.name}${isList ? '[]' : ''}`;
     const kind = field.name === 'code' ? '[code](findings.md)' : (shown.get(type) ?? kindOf(type, checker));
-    yield [
-      code(mayBe(ts.TypeFlags.Undefined) ? `${path}?` : path),
-      mayBe(ts.TypeFlags.Null) ? `${kind} or null` : kind,
-      ts.displayPartsToString(field.getDocumentationComment(checker)),
-    ];
+    const comment = ts.displayPartsToString(field.getDocumentationComment(checker));
+    const first = comment === '' ? path : explained.getOrInsert(field.declarations[0], path);
+    yield {
+      prefix,
+      name: code(mayBe(ts.TypeFlags.Undefined) ? `${path}?` : path),
+      kind: mayBe(ts.TypeFlags.Null) ? `${kind} or null` : kind,
+      notes: first === path ? comment : `As in ${code(first.slice(0, first.lastIndexOf('.')) || first)}.`,
+    };
     if (kind !== 'object') continue;
     shown.set(type, `like ${code(path)}`);
-    yield* rowsOf(type, `${path}.`, { checker, shown });
+    yield* rowsOf(type, `${path}.`, { checker, shown, explained });
   }
+}
+
+/** The paths of an object's fields already show that it is there. */
+const saysSomething = ({ name, kind, notes }) => kind !== 'object' || notes !== '' || name.includes('?');
+
+/** Fields of one object share a row if their type and notes are equal. A nested object stays above its fields. */
+function joinEqual(rows) {
+  const keyOf = (row) => (row.kind.startsWith('object') ? row : [row.prefix, row.kind, row.notes].join('\n'));
+  return Array.from(Map.groupBy(rows, keyOf).values(), (group) => [
+    group.map(({ name }) => name).join(', '),
+    group[0].kind,
+    group[0].notes,
+  ]);
 }
 
 const membersOf = (type) => (type.isUnion() ? type.types : [type]);

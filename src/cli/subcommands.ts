@@ -31,7 +31,7 @@ const BY_TASK: Record<string, Record<string, readonly [description: string, load
     ttl: ["print the milliseconds until a key expires, or 'none' if it does not expire", keys],
     touch: ['set a new time to live for a key; if it is missing, print nothing and exit with status 1', keys],
     scan: ['print the keys that begin with a prefix, in no particular order', keys],
-    import: ['copy strings, hashes and sorted sets from Redis, and follow changes', () => import('./import.js')],
+    import: ['copy strings, sets, hashes and sorted sets from Redis, and follow changes', () => import('./import.js')],
   },
   'Use pub/sub and locks': {
     publish: ['send a message to a channel and print how many subscriptions it reached', channels],
@@ -39,7 +39,7 @@ const BY_TASK: Record<string, Record<string, readonly [description: string, load
     lock: ['run a command under a lock, or show who holds the lock', () => import('./lock.js')],
   },
   'Inspect a cluster': {
-    status: ['show the nodes of the cluster; exit with status 1 unless all of them serve', () => import('./status.js')],
+    status: ['show the nodes of the cluster; exit with status 1 if there is a problem', () => import('./status.js')],
     top: ['watch the nodes: operations a second, hit ratio, memory; q quits', () => import('./top.js')],
     usage: [
       'show what fills the memory, why reads miss, and whether more memory would help',

@@ -12,7 +12,7 @@ export interface FollowedStatus {
   readonly lagMsMax: number;
   /** Missing if the link declares none. */
   readonly localPrefixes?: readonly string[];
-  /** `starting`: the relay has not caught up with it yet. `behind`: its lag is above five seconds. */
+  /** `starting`: the relay has not caught up with it yet. `behind`: its lag is above the failover time. */
   readonly state: 'starting' | 'following' | 'behind';
   /** All invalidations that it acknowledged this long ago have arrived. While starting: the time since the start. */
   readonly lagMs: number;

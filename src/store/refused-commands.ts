@@ -2,7 +2,7 @@
 
 export interface RefusedCommand {
   readonly reason: string;
-  /** In lowercase, and from a fixed list: `sadd`, `client|tracking`, `json.*` or `(other)`. */
+  /** In lowercase, and from a fixed list: `lpush`, `client|tracking`, `json.*` or `(other)`. */
   readonly command: string;
   /** Since the node started. */
   readonly count: number;

@@ -13,8 +13,8 @@ import { parseDeadline, parseTtl, type Ttl } from './times.js';
 export type AckLevel = 'one' | 'quorum' | 'all';
 
 /**
- * Copies that serve a read: the leader ('primary'), any copy in sync ('nearest'), or the newest of a majority
- * ('quorum').
+ * Copies that serve a read: the leader ('primary'), any copy in sync ('nearest'), or the leader once a majority
+ * of the copies has the value ('quorum').
  */
 export type ReadLevel = 'primary' | 'nearest' | 'quorum';
 

@@ -48,7 +48,7 @@ const IS_RETRYABLE = {
  * - `OVERFLOW`: the result of an increment would leave the signed 64-bit range.
  * - `NOT_TEXT`: the value to append to is neither a string nor bytes, or is compressed or large; the value of
  *   getStream is neither a string nor bytes.
- * - `WRONG_TYPE`: the key holds a Redis hash or sorted set, which only Redis clients can read.
+ * - `WRONG_TYPE`: the key holds a Redis set, hash or sorted set, which only Redis clients can read.
  * - `UNSAFE_INTEGER`: increment by a number ran, and its result is not a safe integer: use bigints. `maybeApplied` is
  *   true.
  * - `CORRUPT_VALUE`: the stored value cannot be decoded.

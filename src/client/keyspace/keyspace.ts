@@ -346,7 +346,7 @@ export class Keyspace<V = unknown> {
 
   /**
    * Waits for the lock, runs `work` under it, releases it, and resolves to the result. Locks are not reentrant.
-   * @throws HengeError LOCK_TIMEOUT; LOCK_LOST if the lock ended before `work` did. An error of `work` passes through.
+   * @throws HengeError LOCK_TIMEOUT; LOCK_LOST if the lock ended before `work` did. An error of `work` passes through
    */
   withLock<T>(name: string, work: (lock: HeldLock) => T, options?: LockOptions): Promise<Awaited<T>> {
     return this.#calls.withLock(name, work, options);
@@ -367,7 +367,7 @@ export class Keyspace<V = unknown> {
 
   /**
    * All keys; those that are not UTF-8 come as Buffers. A key may come again if nodes join, leave or fail meanwhile,
-   * and be missed if it is created or deleted meanwhile. With `values`, yields pairs, and no Redis hashes or
+   * and be missed if it is created or deleted meanwhile. With `values`, yields pairs, and no Redis sets, hashes or
    * sorted sets. Without it, the keys of stale values are listed too, so that a loop of deletes finds them.
    */
   scan(options?: ScanOptions & { values?: false | undefined }): AsyncGenerator<FoundKey, void, undefined>;
