@@ -25,7 +25,7 @@ const READS = {
   '/v1/rebalance': 'The [progress of a rebalance](#rebalancing)',
   '/v1/regions': 'The [links to other regions](#regions)',
   '/v1/slots': 'The [leader of each slot](#slots)',
-  '/v1/history': "Each node's counters, for every half minute of the last hour",
+  '/v1/history': "Each node's counters, now and for every half minute of the last hour",
   '/v1/load': "Each node's [share of the load](#load), in `load`",
   '/v1/refusals': 'The [Redis commands that were refused](#refused-commands) in the last hour, in `refusals`',
   '/v1/traffic': 'The [busiest clients, keys and slots](#traffic)',

@@ -75,7 +75,7 @@ export type CommandResponse =
  */
 export const NodeQuestion = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('traffic') }),
-  z.object({ kind: z.literal('history') }),
+  z.object({ kind: z.literal('history'), withPresent: z.boolean().optional() }),
   z.object({ kind: z.literal('slots') }),
   z.object({ kind: z.literal('load') }),
 ]);

@@ -202,7 +202,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     await expect.poll(() => field.inputValue()).toBe('');
   });
 
-  it.each([1_440, 1_160, 800])('clips no table at %i pixels', async (width) => {
+  it.each([1_440, 1_260, 1_160, 800])('clips no table at %i pixels', async (width) => {
     await page.setViewportSize({ width, height: 900 });
     const clipped = "[...document.querySelectorAll('section:has(thead)')].some((s) => s.scrollWidth > s.clientWidth)";
     await expect.poll(() => page.evaluate(clipped)).toBe(false);
@@ -272,7 +272,7 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
       return page.locator('#warnings').textContent();
     };
     await expect.poll(warnings).toContain(`slot ${slotOf('hot')} alone is the limit: it has 100.0 %`);
-    const column = (await page.locator('table:has(#nodes) th').allTextContents()).indexOf('load');
+    const column = (await page.locator('table:has(#nodes) th').allTextContents()).indexOf('loadlast 15 s');
     const shares = async () => {
       await warnings();
       return (await page.locator(`#nodes td:nth-child(${column + 1})`).allTextContents()).sort();
@@ -310,14 +310,17 @@ describe.skipIf(!hasChromium('the dashboard'))('the dashboard', () => {
     expect(await second.ended).toBe(0);
     await page.getByText('1 node ·').waitFor();
     await drain('a');
-    await expect.poll(() => page.locator('#outcome').textContent()).toMatch(/^a cannot leave/);
+    await expect
+      .poll(() => page.locator('#outcome').textContent())
+      .toMatch(/^The command was refused: a cannot leave.*\.$/);
     expect(complaints).toEqual([expect.stringContaining('409')]);
   });
 
   it('shows that the node does not respond, and recovers', async () => {
     daemon.signal('SIGSTOP');
-    await page.getByText('this node does not answer').waitFor();
+    await page.getByText('Node a, which serves this page, does not answer.').waitFor();
     daemon.signal('SIGCONT');
+    await page.locator('#outage').waitFor({ state: 'hidden' });
     await expect.poll(() => page.locator('#trouble').textContent()).toBe('');
   });
 

@@ -1,6 +1,7 @@
 /** Collects what the dashboard shows of all members, over the data port. */
 import type { Henge } from '../../client/index.js';
 import {
+  countLed,
   isMeasurable,
   type LoadShares,
   type Loads,
@@ -14,7 +15,8 @@ import { type MemoryKinds, standingOf } from '../../ring/index.js';
 import { askMembers, presentStats, RESPONSE_MS_MAX, responseOf } from '../../status/ask-members.js';
 import { assess, type ClusterFinding } from '../../status/assessment.js';
 import { type Sight, withCulprits } from '../../status/culprits.js';
-import { EVERY_MS, type Past, type Summary } from '../../status/history.js';
+import type { Past } from '../../status/history.js';
+import { joinPasts } from '../../status/joined-history.js';
 import { type ClusterRefusal, type NodeRefusals, sumRefusals } from '../../status/refused-commands.js';
 import { ifLinked, regionWarnings } from '../../status/region-warnings.js';
 import type { Rated, Traffic } from '../../status/reports.js';
@@ -44,15 +46,20 @@ function topologyFor(node: NodeState, router: ReturnType<typeof Henge.routerOf> 
   return known === undefined || known.epoch === node.topology.epoch ? node.topology : (known as TopologyView);
 }
 
-/** A topology and its members, each with its statistics. A silent node has an `error` instead. */
-async function readNodes(node: NodeState) {
+/**
+ * A topology and its members, each with its statistics. A silent node has an `error` instead.
+ * @param onResponse is called when a member responds
+ */
+async function readNodes(node: NodeState, onResponse?: (name: string) => void) {
   const connecting = node.client();
   const client = await connecting?.catch(() => undefined);
   const router = client && (await import('../../client/index.js')).Henge.routerOf(client);
   const read = async (member: TopologyMember) => {
     try {
       const asked = (await connecting)?.stats(member.name);
-      return { ...member, stats: asked && (await responseOf(member, asked)) };
+      const stats = asked && (await responseOf(member, asked));
+      onResponse?.(member.name);
+      return { ...member, stats };
     } catch (error) {
       return { ...member, error: (error as Error).message };
     }
@@ -65,12 +72,15 @@ async function readNodes(node: NodeState) {
 
 /** The members, the progress of a change, the links to other regions, and the assessment of it all. */
 export async function readCluster(node: NodeState) {
-  const [topology, responded] = await readNodes(node);
+  const times = new Map<string, number>();
+  const [topology, responded] = await readNodes(node, (name) => times.set(name, performance.now()));
+  // The wait for a silent member makes the others' counters older than the view.
+  const readAtMs = [...times.values()].sort((a, b) => a - b)[times.size >> 1] ?? performance.now();
   const responses = responded.flatMap((one) => ('stats' in one && one.stats ? [[one.name, one.stats] as const] : []));
   const regions = ifLinked(node.regions);
   const { members, ...assessment } = assess(topology, new Map(responses), regionWarnings(regions, Date.now()));
   const nodes = responded.map((one, index) => ({ ...one, state: standingOf(one), ...members[index] }));
-  return { epoch: topology.epoch, rf: topology.rf, rebalance: node.rebalance, nodes, ...assessment, regions };
+  return { epoch: topology.epoch, rf: topology.rf, rebalance: node.rebalance, nodes, ...assessment, regions, readAtMs };
 }
 
 /** By name: the statistics of the present members that respond. Never rejects. */
@@ -103,14 +113,14 @@ export async function askAll<Result>(node: NodeState, question: NodeQuestion | {
   return (await Promise.all(responses)).flat();
 }
 
-/** What the members noted every half minute, by their names. The oldest comes first. */
+/** What the members noted every half minute, and their present counters. The oldest comes first. */
 export async function readHistory(node: NodeState) {
-  const moments = new Map<number, Record<string, Summary>>();
-  for (const { name, response } of await askAll<Past>(node, { kind: 'history' })) {
-    for (const [moment, summary] of response) moments.set(moment, { ...moments.get(moment), [name]: summary });
-  }
-  const sorted = [...moments].sort(([one], [other]) => one - other);
-  return sorted.map(([moment, nodes]) => ({ agoMs: Date.now() - moment * EVERY_MS, nodes }));
+  const { topology } = node;
+  const pasts = (await askAll<Past>(node, { kind: 'history', withPresent: true })).map(({ name, response }) => {
+    const member = topology.members.find((one) => one.name === name);
+    return { name, past: response, slots: member ? countLed(topology, member.number) : 0 };
+  });
+  return joinPasts(pasts);
 }
 
 export async function readLoads(node: NodeState): Promise<Loads> {

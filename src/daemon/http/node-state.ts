@@ -12,6 +12,7 @@ import type { MemberChange } from '../../status/shrinking.js';
 import type { Asker } from '../ipc/messages.js';
 
 export interface NodeState {
+  readonly name: string;
   /** A client of the cluster. Undefined while the data port is not served yet. @throws HengeError UNREACHABLE */
   client(): Promise<Henge> | undefined;
   readonly topology: TopologyView;

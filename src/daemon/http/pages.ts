@@ -82,12 +82,16 @@ export class Pages {
     '/v1/rebalance': () => jsonReply(200, this.#node.rebalance),
     '/v1/regions': () => jsonReply(200, this.#node.regions),
     '/v1/cluster': async (caller) => {
-      const view = await this.#view();
+      const { readAtMs, ...view } = await this.#view();
       const rights = { roles: caller.roles, maySeeKeys: visiblePrefixes(caller).length > 0 };
       const findings = await Promise.all(view.findings.map((one) => findingFor(caller, one, this.#traffic)));
-      return jsonReply(200, { ...view, findings, happened: this.parts.timeline.latest, ...rights });
+      const origin = { servedBy: this.#node.name, agoMs: Math.round(performance.now() - readAtMs) };
+      return jsonReply(200, { ...view, ...origin, findings, happened: this.parts.timeline.latest, ...rights });
     },
-    '/v1/history': async () => jsonReply(200, await this.#history()),
+    '/v1/history': async () => {
+      const notes = (await this.#history()).map(({ atMs, ...noted }) => ({ agoMs: Date.now() - atMs, ...noted }));
+      return jsonReply(200, notes);
+    },
     '/v1/load': async () => jsonReply(200, { load: await this.#shares() }),
     '/v1/refusals': async (caller) => jsonReply(200, { refusals: refusalsFor(caller, await this.#refusals()) }),
     '/v1/slots': async () => jsonReply(200, await this.#slots()),

@@ -1,6 +1,7 @@
 /** What an epoch means for its members, in sentences for the log: a failover is a warning that wakes somebody up. */
 import type { TopologyMember, TopologyView } from '../../cluster/index.js';
 import { withoutBypass } from '../../ring/index.js';
+import { lostAfter } from '../../status/lost-nodes.js';
 import type { Logger } from './log.js';
 
 export interface MemberNews {
@@ -40,13 +41,21 @@ export function changesOf(before: TopologyView, after: TopologyView): readonly M
     return [...ofState, ...demotionNews(member, former)];
   });
   const left = before.members.filter(({ name }) => known.has(name));
-  return [...news, ...left.map((member) => departureOf(member, before))];
+  const lost = lostAfter([], { before, after }, 0).map(({ name }) => name);
+  return [...news, ...left.map((member) => departureOf(member, before, lost.includes(member.name)))];
 }
 
-function departureOf({ name, isJoining }: TopologyMember, { isCancelled, isSuspended }: TopologyView): MemberNews {
+function departureOf(
+  { name, isJoining }: TopologyMember,
+  { isCancelled, isSuspended }: TopologyView,
+  isLost: boolean,
+): MemberNews {
   const isPlanned = !isJoining || (isCancelled && !isSuspended);
-  if (isPlanned) return info('member-left', name, 'has left the cluster');
-  const text = `${name} has left the cluster before its join ended. Check that it runs and can be reached`;
+  if (isPlanned && !isLost) return info('member-left', name, 'has left the cluster');
+  const how = isPlanned
+    ? 'without a drain: it was given up'
+    : 'before its join ended. Check that it runs and can be reached';
+  const text = `${name} has left the cluster ${how}`;
   return { event: 'member-left', level: 'warn', member: name, text };
 }
 

@@ -291,6 +291,10 @@ export class Daemon implements NodeState {
     return this.#client?.get();
   }
 
+  get name(): string {
+    return this.parts.membership.self.name;
+  }
+
   get ports(): Ports {
     return this.#ports;
   }

@@ -319,6 +319,7 @@ export class Supervisor {
         state.topology = this.#boot.topology;
         state.reports++;
       } else if (message.kind === 'cluster') {
+        this.#history.leads(message.ledSlots ?? 0);
         this.parts.onReport(message);
       } else if (message.kind === 'writes-lost') {
         this.parts.onLoss(message);
@@ -357,7 +358,8 @@ export class Supervisor {
   async #respond(command: OperateMessage['command'], by: Asker): Promise<OperatorResponse> {
     if (command.kind === 'load') return this.load;
     if (command.kind === 'traffic') return addTraffic(this.#states.map(({ traffic }) => traffic));
-    return command.kind === 'history' ? this.#history.past : this.parts.operate(command, by);
+    if (command.kind === 'history') return this.#history.past(command.withPresent === true);
+    return this.parts.operate(command, by);
   }
 
   #onExit(state: WorkerState, worker: Worker, how: string): void {

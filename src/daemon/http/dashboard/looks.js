@@ -1,6 +1,6 @@
 /** The colors of nodes. A node keeps its color while the page is open, whoever joins or leaves. */
 import { colorOf } from '../../../charts/chart.ts';
-import { element } from './write.js';
+import { element } from './write.ts';
 
 const looks = new Map();
 

@@ -1,13 +1,13 @@
 /** The panel of links: the regions that this cluster follows, and those that follow it. */
 import { bytes, count, duration } from '../../../formats/wording.js';
-import { $, element } from './write.js';
+import { $, element, fill } from './write.ts';
 
 const prefixesOf = ({ prefixes }) =>
   prefixes.map(({ prefix, hasLocalSets }) => `${prefix}*${hasLocalSets ? ' (local sets)' : ''}`).join(', ');
 
 /** Each column has a title, the class of its cells, their text, and perhaps a test for trouble. */
 const FOLLOWED = [
-  ['follows', '', ({ name }) => name],
+  ['follows', 'name', ({ name }) => name],
   [
     'state',
     '',
@@ -16,13 +16,13 @@ const FOLLOWED = [
   ],
   ['lag', 'number', ({ lagMs }) => duration(lagMs)],
   ['backlog', 'number', ({ backlogBytes }) => bytes(backlogBytes)],
-  ['replayed', 'number wide', ({ replayed }) => count(replayed)],
-  ['gaps', 'number', ({ gaps }) => count(gaps)],
+  ['replayed in all', 'number wide', ({ replayed }) => count(replayed)],
+  ['gaps in all', 'number', ({ gaps }) => count(gaps)],
   ['prefixes', 'long wide', prefixesOf],
 ];
 
 const FOLLOWERS = [
-  ['follower', '', ({ name }) => name],
+  ['follower', 'name', ({ name }) => name],
   ['last heard', 'number', ({ silentMs }) => (silentMs === null ? '–' : `${duration(silentMs)} ago`)],
   ['backlog', 'number', ({ backlogBytes }) => (backlogBytes === null ? '–' : bytes(backlogBytes))],
   ['prefixes', 'long wide', prefixesOf],
@@ -36,7 +36,7 @@ export function drawRegions(status) {
   drawTable('followed', FOLLOWED, follows);
   drawTable('followers', FOLLOWERS, followers);
   const log = followers.length > 0 ? ` · its log has ${bytes(logBytes)} of ${bytes(logBytesMax)}` : '';
-  $('relay').textContent = `${relay ?? 'nobody'} runs the relay${log}`;
+  fill('relay', `${relay ?? 'nobody'} runs the relay${log}`);
 }
 
 function drawTable(id, columns, regions) {
@@ -46,6 +46,7 @@ function drawTable(id, columns, regions) {
       element('td', { textContent: textOf(region), className: hasTrouble?.(region) ? `${kind} trouble` : kind }),
     ),
   );
-  $(id).tBodies[0].replaceChildren(...[head, ...rows].map((cells) => element('tr', {}, cells)));
+  const body = rows.map((cells, index) => element('tr', { key: regions[index].name }, cells));
+  fill(id, element('tbody', {}, [element('tr', {}, head), ...body]));
   $(id).hidden = regions.length === 0;
 }

@@ -7,7 +7,7 @@ import { onThemeChange, resolved } from '../../../charts/browser/theme.ts';
 import { Tip } from '../../../charts/browser/tip.ts';
 import { count } from '../../../formats/wording.js';
 import { lookOf, nodeColor, swatch } from './looks.js';
-import { $, element } from './write.js';
+import { $, element, fill } from './write.ts';
 
 const [COLUMNS, ROWS] = [512, 32];
 /** More pairs of source and target are summed in one line. */
@@ -34,13 +34,13 @@ export function drawSlotMap(map, { nodes }, node) {
   $('map').className = groups.some(isMoving) ? 'large' : '';
   const owners = [...nodes.map(({ name }) => name), ...(groups.some(({ leader }) => leader === null) ? [null] : [])];
   const entries = owners.map((name) =>
-    element('li', {}, [
+    element('li', { key: name }, [
       swatch(name),
       `${name ?? 'no leader'} `,
       element('span', { textContent: count(sizeOf(groups.filter(({ leader }) => leader === name))) }),
     ]),
   );
-  $('map-leaders').replaceChildren(...entries);
+  fill('map-leaders', ...entries);
   drawMoves(groups.filter((group) => isMoving(group) && isChosen(group)));
   paint();
   showSlot();
@@ -48,21 +48,21 @@ export function drawSlotMap(map, { nodes }, node) {
 
 function drawMoves(moving) {
   const pairs = [...Map.groupBy(moving, ({ from, to }) => `${from} ${to}`)].sort(([a], [b]) => a.localeCompare(b));
-  const row = (label, some, color) => {
+  const row = (key, label, some, color) => {
     const [value, max] = [sizeOf(some.filter(hasArrived)), sizeOf(some)];
-    return element('li', {}, [
+    return element('li', { key }, [
       element('span', {}, label),
       element('small', { textContent: `${count(value)} of ${count(max)} slots` }),
       element('progress', { value, max, style: `color: ${color}` }),
     ]);
   };
-  const rows = pairs.slice(0, MOVES_MAX).map(([, some]) => {
+  const rows = pairs.slice(0, MOVES_MAX).map(([pair, some]) => {
     const [{ from, to }] = some;
-    return row([swatch(from), `${from} → `, swatch(to), to], some, nodeColor(to));
+    return row(pair, [swatch(from), `${from} → `, swatch(to), to], some, nodeColor(to));
   });
   const others = pairs.slice(MOVES_MAX).flatMap(([, some]) => some);
-  if (others.length > 0) rows.push(row(['other nodes'], others, 'var(--faint)'));
-  $('map-moves').replaceChildren(...rows);
+  if (others.length > 0) rows.push(row('', ['other nodes'], others, 'var(--faint)'));
+  fill('map-moves', ...rows);
   $('map-key').hidden = rows.length === 0;
 }
 
@@ -71,7 +71,7 @@ function paint() {
   canvas.height = Math.round(canvas.clientHeight * devicePixelRatio);
   const context = canvas.getContext('2d');
   const colors = new Map();
-  const fill = (name, ranges, from) => {
+  const cover = (name, ranges, from) => {
     if (!colors.has(name)) colors.set(name, resolved(nodeColor(name)));
     context.fillStyle = colors.get(name);
     for (const range of ranges) fillRange(context, range, from);
@@ -79,8 +79,8 @@ function paint() {
   const isChanging = groups.some(isMoving);
   for (const group of groups) {
     context.globalAlpha = isChosen(group) && isMoving(group) === isChanging ? 1 : FADED;
-    fill(group.leader, group.ranges, 0);
-    if (isMoving(group) && !hasArrived(group)) fill(group.to, group.ranges, 0.6);
+    cover(group.leader, group.ranges, 0);
+    if (isMoving(group) && !hasArrived(group)) cover(group.to, group.ranges, 0.6);
   }
 }
 

@@ -1,5 +1,5 @@
 /** The tables of the busiest clients, and of the hottest keys and slots. Rates are means of ten seconds. */
-import { $, element, short } from './write.js';
+import { $, element, fill, short } from './write.ts';
 
 const ROWS_MAX = 8;
 
@@ -32,7 +32,7 @@ function summedByClient(clients) {
 function drawTable(id, titles, entries, wordsOf) {
   const rows = entries.slice(0, ROWS_MAX).map((entry) => {
     const [first, second] = wordsOf(entry);
-    return element('tr', {}, [
+    return element('tr', { key: `${first} ${second}` }, [
       element('td', { title: first }, [element('div', { textContent: first })]),
       element('td', { className: 'place' }, [element('div', { textContent: second })]),
       element('td', { className: 'number', textContent: short(entry.requestsPerSecond) }),
@@ -40,8 +40,6 @@ function drawTable(id, titles, entries, wordsOf) {
   });
   const head = titles.map((textContent) => element('th', { textContent }));
   head.push(element('th', { className: 'number', textContent: 'requests/s' }));
-  $(id)
-    .querySelector('tbody')
-    .replaceChildren(element('tr', {}, head), ...rows);
+  fill(`${id}-rows`, element('tr', {}, head), ...rows);
   $(id).hidden = rows.length === 0;
 }

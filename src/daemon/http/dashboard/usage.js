@@ -2,7 +2,7 @@
 import { Plot } from '../../../charts/browser/plot.ts';
 import { colorOf } from '../../../charts/chart.ts';
 import { bytes, count, duration, percent, quotaLimitText } from '../../../formats/wording.js';
-import { $, element, short } from './write.js';
+import { $, element, fill, fillList, short } from './write.ts';
 
 const CAUSES = {
   absent: { look: 8, title: 'not known to have been stored' },
@@ -33,25 +33,21 @@ export function drawUsage(report) {
   const facts = [`${marks.items}${bytes(total.bytes)} in one copy`, reads];
   if (tombstones?.count) facts.push(`${short(tombstones.count)} tombstones in ${bytes(tombstones.memoryBytes)}`);
   if (marks.items || marks.reads) facts.push('~ estimated');
-  $('usage-summary').textContent = facts.join(' · ');
-  $('groups').replaceChildren(...groups.map((group) => rowOf(group, total, marks)));
+  fill('usage-summary', facts.join(' · '));
+  fill('groups', ...groups.map((group) => rowOf(group, total, marks)));
   $('quota-table').hidden = quotas.length === 0;
-  $('quotas').replaceChildren(...quotas.map((quota) => quotaRowOf(quota, marks.items)));
+  fill('quotas', ...quotas.map((quota) => quotaRowOf(quota, marks.items)));
   const notes = [...findings.map(({ text }) => text), ...incomplete.map(({ text }) => `incomplete: ${text}`)];
-  $('findings').replaceChildren(...notes.map((textContent) => element('li', { textContent })));
+  fillList('findings', notes);
+  fill('causes-note', reads);
   drawCauses(total, marks.reads);
   drawCurve(report);
 }
 
-/** The last report stays on the page. */
-export function drawUsageFailure({ message }) {
-  $('usage-summary').replaceChildren(element('span', { className: 'trouble' }, [`not up to date: ${message}`]));
-}
-
 function rowOf(group, total, marks) {
   const name = group.prefix || '(other)';
-  return element('tr', {}, [
-    element('td', { className: 'long', textContent: name, title: name }),
+  return element('tr', { key: name }, [
+    element('td', { className: 'long', textContent: name }),
     cell('wide', element('progress', { value: group.bytes, max: total.bytes || 1 })),
     cell('number', marks.items + bytes(group.bytes)),
     cell('number wide', marks.items + count(group.items)),
@@ -64,8 +60,8 @@ function rowOf(group, total, marks) {
 }
 
 function quotaRowOf(quota, mark) {
-  return element('tr', {}, [
-    element('td', { className: 'long', textContent: quota.prefix, title: quota.prefix }),
+  return element('tr', { key: quota.prefix }, [
+    element('td', { className: 'long', textContent: quota.prefix }),
     cell('wide', element('progress', { value: quota.share, max: 1 })),
     cell('number', mark + percent(quota.share, 1)),
     cell('number', quotaLimitText(quota.minBytes, quota.minShare)),
@@ -93,12 +89,12 @@ function drawCauses({ misses, reads, hits }, mark) {
       element('span', { className: 'number', textContent: (all > 0 ? mark : '') + percent(misses[cause], all) }),
     ]),
   );
-  $('causes').replaceChildren(...rows);
+  fill('causes', ...rows);
 }
 
 function drawCurve({ curve, curveNotes }) {
   $('curve-notes').hidden = curve.length === 0 || curveNotes.length === 0;
-  $('curve-notes').textContent = curveNotes.map(({ text }) => text).join(' · ');
+  fill('curve-notes', curveNotes.map(({ text }) => text).join(' · '));
   $('curve').hidden = curve.length === 0;
   $('no-curve').hidden = curve.length > 0;
   if (curve.length === 0) return;
