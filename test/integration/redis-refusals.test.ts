@@ -96,7 +96,7 @@ test.each(['a', 'b'])("a full hash on node %s counts once at the client's node, 
   const key = (await whereIs(client, [...'cdefghijlmnopqrtuvw'])).find(({ node }) => node === leader)?.key;
   const half = 'x'.repeat(40_000);
   const commands = commandsOf(
-    ...[`HSET ${key} a ${half}`, `HSET ${key} b ${half}`, 'MULTI', 'PING', 'DILINDEX', 'MULTI', `HGETALL ${key}`],
+    ...[`HSET ${key} a ${half}`, `HSET ${key} b ${half}`, 'MULTI', 'PING', 'DISCARD', 'MULTI', `HGETALL ${key}`],
     ...['MULTI', `HMSET ${key} b ${half}`, 'PUBLISH c m', `HSCAN ${key} 0`, `HSETNX ${key} b ${half}`, 'EXEC'],
   );
   expect(await refusalsOf(commands)).toEqual({ 'hash-full hset': 1, 'hash-full hmset': 1 });
