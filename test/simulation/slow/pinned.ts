@@ -72,7 +72,8 @@ export const PINNED: Readonly<Record<string, Pinned>> = {
   },
   'capped outbound, a restarted node takes its slots back from the slow one': {
     seed: 1_961_250_433,
-    wishes: { faultAfterMs: 2_000, calls: { keys: 10, pauseMs: 60 } },
+    // Its backlog lasts for seconds only while it leads slots.
+    wishes: { phase: 'before the demotion', faultAfterMs: 1_500, calls: { keys: 10, pauseMs: 75 } },
     sights: [during(takesOver(STRUCK), after(returns(STRUCK), 100), BACKLOG)],
   },
   '200 ms late, a step of the factor during the hand-over': {
@@ -294,7 +295,8 @@ export const PINNED: Readonly<Record<string, Pinned>> = {
   },
   'capped outbound, it hands over slots whose replicas have not caught up since its return': {
     seed: 1_737_479_547,
-    wishes: { calls: { keys: 10, pauseMs: 100 } },
+    // Many calls make its return last longer, so that its links are measured soon afterwards.
+    wishes: { calls: { keys: 10, pauseMs: 40 } },
     sights: [
       during(startOf(DEMOTING), after(returns('it'), 5_000)),
       during(logs('it', 'worker.caught-up'), DEMOTING),
