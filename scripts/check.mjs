@@ -26,6 +26,7 @@ const LIMIT = { ms: 30 * 60_000 };
 const CHECKS = {
   types: () => npx('tsc', '--noEmit', '-p', 'tsconfig.json'),
   'browser-types': () => npx('tsc', '--noEmit', '-p', 'src/charts/browser'),
+  'dashboard-types': () => npx('tsc', '--noEmit', '-p', 'src/daemon/http/dashboard'),
   style: () => npx('biome', 'check', '--error-on-warnings', '--colors=off'),
   layers: checkLayers,
   'native-layers': () => run(process.execPath, 'scripts/native-layers.mjs'),

@@ -4,14 +4,14 @@
  */
 import { summaryOf } from '../../../status/history.js';
 import { watchAge } from './age.ts';
-import { drawCards } from './cards.js';
+import { drawCards } from './cards.ts';
 import { drawCurves } from './curves.js';
 import { followDrains } from './drains.ts';
 import { explainKey } from './explain.ts';
 import { Feed } from './feed.ts';
-import { drawHeader, drawMoving } from './header.js';
-import { assignLooks } from './looks.js';
-import { drawNode, drawNodes } from './nodes.js';
+import { drawHeader, drawMoving } from './header.ts';
+import { assignLooks } from './looks.ts';
+import { drawNode, drawNodes } from './nodes.ts';
 import { drawOperate } from './operate.js';
 import { drawPeers } from './peers.js';
 import { drawRefusedCommands } from './refused-commands.js';

@@ -1,6 +1,6 @@
 /** The panel of round trips and lag: of each node as its peers measure it, or of one node's peers. */
 import { delayText } from '../../../formats/wording.js';
-import { swatch } from './looks.js';
+import { swatch } from './looks.ts';
 import { $, element, fill } from './write.ts';
 
 /** `chosen` is undefined while all nodes are shown. */

@@ -6,7 +6,7 @@
 import { onThemeChange, resolved } from '../../../charts/browser/theme.ts';
 import { Tip } from '../../../charts/browser/tip.ts';
 import { count } from '../../../formats/wording.js';
-import { lookOf, nodeColor, swatch } from './looks.js';
+import { lookOf, nodeColor, swatch } from './looks.ts';
 import { $, element, fill } from './write.ts';
 
 const [COLUMNS, ROWS] = [512, 32];

@@ -2,7 +2,7 @@
 import { printableLine } from '../../../formats/printable.js';
 import { patchChildren } from './patch.js';
 
-type Content = Node | string | number;
+export type Content = Node | string | number;
 
 export const $ = (id: string): HTMLElement => document.getElementById(id) as HTMLElement;
 

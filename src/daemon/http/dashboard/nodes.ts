@@ -3,12 +3,19 @@ import { bytes, count, duration, percent, versionText } from '../../../formats/w
 import { liveBytesOf } from '../../../status/live-memory.js';
 import { hitText, periodOf } from './cards.js';
 import { nodeColor, swatch } from './looks.js';
-import { lastMinuteOf, only, rateOf } from './spans.ts';
-import { $, dateAndTime, element, fill, short } from './write.ts';
+import { lastMinuteOf, only, rateOf, type Span } from './spans.js';
+import type { Load, NodeView, View } from './view.js';
+import { $, type Content, dateAndTime, element, fill, short } from './write.js';
 
-const cell = (content, className = '') => element('td', { className }, [content]);
+interface Figures {
+  readonly ops: number | null;
+  readonly hits: Span | undefined;
+  readonly share: number | undefined;
+}
 
-export function drawNodes({ nodes, lost }, load, spans) {
+const cell = (content: Content, className = ''): HTMLElement => element('td', { className }, [content]);
+
+export function drawNodes({ nodes, lost }: View, load: Load, spans: readonly Span[]): void {
   const [latest, minute] = [spans.at(-1), lastMinuteOf(spans)];
   const rows = nodes.map((node) =>
     rowOf(node, {
@@ -22,7 +29,7 @@ export function drawNodes({ nodes, lost }, load, spans) {
 }
 
 /** A node that the cluster has given up is no member any more, but must not look drained. */
-const lostRowOf = ({ name, address, atMs }) =>
+const lostRowOf = ({ name, address, atMs }: View['lost'][number]): HTMLElement =>
   element('tr', { key: name }, [
     cell(element('span', {}, [swatch(name), name]), 'name'),
     cell(address, 'widest breakable'),
@@ -30,7 +37,10 @@ const lostRowOf = ({ name, address, atMs }) =>
     element('td', { className: 'wrapping trouble', colSpan: 10 }, [`lost, given up ${dateAndTime(atMs)}`]),
   ]);
 
-function rowOf({ name, address, zone, condition, hasProblem, stats }, { ops, hits, share }) {
+function rowOf(
+  { name, address, zone, condition, hasProblem, stats }: NodeView,
+  { ops, hits, share }: Figures,
+): HTMLElement {
   const link = element('a', { href: `#${encodeURIComponent(name)}`, textContent: name });
   const cells = [
     cell(element('span', {}, [swatch(name), link]), 'name'),
@@ -55,12 +65,12 @@ function rowOf({ name, address, zone, condition, hasProblem, stats }, { ops, hit
   return element('tr', { key: name }, cells);
 }
 
-export function drawNode(node) {
+export function drawNode(node: NodeView | undefined): void {
   $('node').hidden = node === undefined;
   if (node === undefined) return;
   const { name, address, http, zone, weight, condition: state, stats } = node;
   fill('node-name', name);
-  const facts = { state, address, zone, weight };
+  const facts: Record<string, Content> = { state, address, zone, weight };
   // The port takes both http:// and https://; with certificates only the second works from elsewhere.
   if (http) facts.dashboard = element('a', { href: `${location.protocol}//${http}/`, textContent: http });
   if (stats) {
@@ -72,7 +82,7 @@ export function drawNode(node) {
       'copies of slots': count(stats.copySlots - stats.standInSlots),
       'items and copies': count(stats.items),
       'memory in use': `${bytes(liveBytesOf(stats))} of ${bytes(stats.memoryLimit)}`,
-      'memory for items': bytes(stats.memory.items),
+      'memory for items': bytes(stats.memory.items ?? 0),
       'memory free': bytes(stats.memoryLimit - liveBytesOf(stats)),
       'evicted since it was empty': count(stats.evictions),
       'expired since it was empty': count(stats.expirations),
