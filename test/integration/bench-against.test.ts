@@ -317,6 +317,9 @@ describe.skipIf(redis === undefined)('henge bench --against', { timeout: 90_000 
     expect((await bench(`--against redis://127.0.0.1:${port} --no-henge`)).stderr).toContain('give rediss://');
     expect(JSON.stringify([runs, await report(), page()])).not.toContain('cret');
     expect(page()).toContain('Only Redis used TLS');
+    expect(page()).toContain(
+      'Henge keeps one copy of each item. Redis keeps an unknown number of copies of each item.',
+    );
     expect(await client.info('keyspace')).not.toContain('keys=');
     await summary(`${words('shop')} --prefix shop: --keep --no-henge`, { HENGE_AGAINST_PASSWORD: 's3/cret' });
     expect(await client.info('keyspace')).toMatch(/db3:keys=(\d+),expires=\1,/);

@@ -78,6 +78,36 @@ describe.skipIf(!hasChromium('the HTML report'))('the HTML report', () => {
     expect(shown.complaints).toEqual([]);
   });
 
+  const against = (copies: number, notes: string[] = []) =>
+    reportOf([rateCase({ henge: around(9_000), redis: around(8_000) })], {
+      kind: 'cluster',
+      contenders: [contender('henge', { nodes: 3, copies: 2 }), contender('redis', { nodes: 1, copies })],
+      notes,
+    });
+
+  it('leads with the missed limits, and not with those that held', async () => {
+    const missed = [
+      'henge: Threshold missed: p99 is 4 ms, and --max-p99 is 2.5 ms.',
+      'redis: Threshold missed: 9 of 90 operations failed or never started, and --max-failures allows 0.',
+    ];
+    const held = 'henge: Threshold held: 0 of 90 operations failed or never started, and --max-failures allows 0.';
+    await using shown = await open(against(1, [held, ...missed]), { viewport: { width: 340, height: 700 } });
+    const sentences = await shown.page.locator('h2').first().locator('.sentence').allTextContents();
+    expect(sentences).toEqual([...missed, 'henge served 9,000 calls/s. ', 'redis served 8,000 calls/s.']);
+    expect(await overflowOf(shown.page)).toBe(0);
+  });
+
+  it.for([
+    [1, 'one copy'],
+    [2, '2 copies'],
+    [0, 'an unknown number of copies'],
+  ] as const)("states each side's copies beside the result, if the rival has %i", async ([copies, words]) => {
+    await using shown = await open(against(copies));
+    const verdict = await shown.page.locator('#verdict').innerText();
+    expect(verdict).toContain(`henge keeps 2 copies of each item. redis keeps ${words} of each item.`);
+    expect(await shown.text()).toContain(`nodes 1 copies ${copies || 'unknown'}`);
+  });
+
   it('shows values under the pointer, and says where a shorter line ends', async () => {
     await using shown = await open(COMPARISON);
     expect(await valuesAt(shown.chart('percentiles'), 0)).toEqual(['p50', 'henge200 µs', 'redis400 µs']);

@@ -8,7 +8,8 @@ export function methodSection(report: Report): Section {
   const { machine, versions, settings, contenders, skipped, notes = [] } = report;
   const { cpu, cores, memoryBytes, system } = machine;
   const contender = ({ id, server, client, nodes, copies, settings: own }: Contender) =>
-    nodes > 0 && facts(named(lookOf(report, id)), { server, client, nodes, copies, ...worded(own) });
+    nodes > 0 &&
+    facts(named(lookOf(report, id)), { server, client, nodes, copies: copies || 'unknown', ...worded(own) });
   const absent = skipped.map(
     ({ name, reason, install }) => html`<li><b>${name}</b>: ${reason}${install && html`<code>${install}</code>`}</li>`,
   );

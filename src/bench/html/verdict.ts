@@ -1,6 +1,8 @@
 /** The top of a report. Henge's losses come first, and get the same room and the same type as its wins. */
+import { copyCount } from '../../formats/wording.js';
 import {
   type Case,
+  type Contender,
   type Finding,
   formatFigure,
   formatQuotient,
@@ -25,7 +27,7 @@ export const anchorOf = ({ cases }: Report, { id }: Case): string =>
   `case-${cases.findIndex((other) => other.id === id)}`;
 
 export function verdictPart(report: Report, verdict: Verdict): Markup {
-  const { headline, warnings, losses, wins, ties, inconclusive, unjudged } = verdict;
+  const { headline, missed, warnings, losses, wins, ties, inconclusive, unjudged } = verdict;
   const entry = ({ case: shown, text, peer, outcome, advantage }: Finding) => {
     // The sentence of a case with a peer begins with its result.
     const [, result, figures = text] = (peer && /^(.+?): (.*)$/s.exec(text)) ?? [];
@@ -47,7 +49,9 @@ export function verdictPart(report: Report, verdict: Verdict): Markup {
       findings.find((finding) => finding.case === shown),
     );
   return html`<section id="verdict">
-    <h2>${headline.split(/(?<=\. )/).map((sentence) => html`<span class="sentence">${sentence}</span>`)}</h2>
+    <h2>${missed.map((sentence) => html`<b class="sentence loss">${sentence}</b>`)}
+    ${headline.split(/(?<=\. )/).map((sentence) => html`<span class="sentence">${sentence}</span>`)}</h2>
+    ${report.kind === 'cluster' && html`<p class="lead">${report.contenders.map(copiesOf).join(' ')}</p>`}
     ${warnings.length > 0 && html`<ul class="warnings">${warnings.map((warning) => html`<li>${warning}</li>`)}</ul>`}
     ${
       isJudged && report.kind !== 'cluster'
@@ -58,6 +62,9 @@ export function verdictPart(report: Report, verdict: Verdict): Markup {
     }${isJudged && html`<details><summary>How cases are judged</summary><p class="lead">${RULE}</p></details>`}
     </section>`;
 }
+
+const copiesOf = ({ name, copies }: Contender): string =>
+  `${name} keeps ${copies > 0 ? copyCount(copies) : 'an unknown number of copies'} of each item.`;
 
 const ratioOf = (advantage: number | undefined) => advantage !== undefined && `${formatQuotient(advantage)} ×`;
 

@@ -48,6 +48,7 @@ export interface Contender {
   /** In a suite these vary from case to case: the client is empty, and nodes and copies are 0. */
   readonly client: string;
   readonly nodes: number;
+  /** The copies of the items that have the fewest; 0 if the server does not tell. */
   readonly copies: number;
   readonly settings: Readonly<Record<string, string>>;
 }

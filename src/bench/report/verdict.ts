@@ -25,10 +25,14 @@ const STALL_RATIO = 10;
 const FULL_SHARE = 0.85;
 /** A note on cases that are missing. They may be losses, so the count must not stand without it. */
 const MISSING = /failed and is missing|(was|were) not measured|^The run was interrupted/;
+/** A note of `henge bench` on a limit such as --max-p99. Stored reports have these words too. */
+const MISSED = /Threshold missed: /;
 const OUTCOME_OF = { above: 'win', below: 'loss', equal: 'tie', inconclusive: 'inconclusive' } as const;
 
 export interface Verdict {
   readonly headline: string;
+  /** The limits that the run has missed. */
+  readonly missed: readonly string[];
   /** Reasons to distrust or to qualify the figures: a quick run, failed calls, lost writes, skipped peers. */
   readonly warnings: readonly string[];
   /** The worst loss comes first. The other lists keep the order of the report. */
@@ -76,6 +80,7 @@ export function verdictOf(report: Report): Verdict {
   };
   return {
     headline: headlineOf(report, groups),
+    missed: (report.notes ?? []).filter((note) => MISSED.test(note)),
     warnings: warningsOf(report),
     ...groups,
   };
@@ -206,7 +211,7 @@ function hasFailed({ cases }: Report, { workload, copies }: Case, id: ContenderI
   );
 }
 
-function headlineOf(report: Report, groups: Omit<Verdict, 'headline' | 'warnings'>): string {
+function headlineOf(report: Report, groups: Omit<Verdict, 'headline' | 'missed' | 'warnings'>): string {
   const { losses, ties, wins, inconclusive, unjudged } = groups;
   const judged = losses.length + ties.length + wins.length + inconclusive.length;
   if (report.kind === 'cluster') return report.contenders.map((side) => servedBy(report, side)).join(' ');

@@ -22,7 +22,7 @@ export function reportOf(measured: Measured, job: Job, options: Options): Report
   if (measured.isInterrupted && sides.some(({ result }) => result.seconds * 1000 < roundMs)) return undefined;
   const { copies } = sides[0].target.contender;
   const { id: workload, name } = job.workload;
-  const label = sides.length === 1 ? `${name}, ${copyCount(copies)}` : name;
+  const label = sides.length === 1 && copies > 0 ? `${name}, ${copyCount(copies)}` : name;
   const { cases, curves } = figuresOfLoads({
     workload,
     label,
@@ -82,7 +82,9 @@ function settingsOf({ sides, rounds }: Measured, job: Job, options: Options): Re
       (job.processes > 1 ? ` in each of ${job.processes} processes` : ''),
     Rounds: `${rounds} of ${duration(options.duration / rounds)}, after a warm-up of ${duration(options.warmup)}`,
     Deadline: duration(options.deadline),
-    ...(isHenge && { Cluster: `${nodeCount(nodes)} of ${settings['Memory per node']}, ${copyCount(copies)}` }),
+    // Two sides each have their own figures.
+    ...(isHenge &&
+      sides.length === 1 && { Cluster: `${nodeCount(nodes)} of ${settings['Memory per node']}, ${copyCount(copies)}` }),
   };
 }
 
@@ -177,7 +179,7 @@ export function differencesOf({ sides }: Measured): string[] {
   if (ours === undefined || theirs === undefined) return [];
   return [
     ours.settings.TLS !== theirs.settings.TLS && `Only ${(ours.settings.TLS === 'on' ? ours : theirs).name} used TLS.`,
-    sides[1]?.target.before !== undefined &&
+    theirs.copies > 0 &&
       ours.copies !== theirs.copies &&
       `Henge keeps ${copyCount(ours.copies)}, and ${theirs.name} ${copyCount(theirs.copies)}.`,
   ].filter((note) => note !== false);

@@ -3,15 +3,15 @@ import { Henge } from '../../client/index.js';
 import { versionText } from '../../formats/wording.js';
 import { Limit } from '../../protocol/index.js';
 import { COMMIT, VERSION } from '../../system/version.js';
-import { type ClusterReport, type NodeReport, readCluster } from '../report.js';
+import { assessCluster, type ClusterReport, type NodeReport, readCluster } from '../report.js';
 import { bytes, count } from '../terminal.js';
 import type { Job, Options } from './job.js';
 import { evictionWarning } from './memory-check.js';
 import type { Target, Usage } from './target.js';
 
 export async function hengeTarget(cluster: Henge, job: Job, options: Options): Promise<Target> {
-  const report = await readCluster(cluster);
-  const { nodes, rf } = report;
+  const report = await assessCluster(cluster);
+  const { nodes } = report;
   const each = (of: (node: NodeReport) => string) =>
     [...new Set(nodes.filter(({ isAnswering }) => isAnswering).map(of))].join(', ') || 'unknown';
   const silent = silentIn(report);
@@ -25,7 +25,7 @@ export async function hengeTarget(cluster: Henge, job: Job, options: Options): P
       server: `Henge ${each(versionText)}`,
       client: `henge ${versionText({ version: VERSION, commit: COMMIT })}`,
       nodes: nodes.length,
-      copies: Math.min(rf, nodes.length),
+      copies: report.copiesMin,
       settings: {
         'Memory per node': each(({ memoryLimit }) => bytes(memoryLimit)),
         'Workers per node': each(({ workers }) => count(workers)),

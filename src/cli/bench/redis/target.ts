@@ -31,7 +31,9 @@ export function redisTarget(job: Job, options: Options): Promise<Target> {
     };
     const product = productOf(infos[0] ?? '');
     const name = source.isCluster ? `${product.name} Cluster` : product.name;
-    const replicas = infos.map((info) => numberOf(info, 'connected_slaves'));
+    const replicas = infos.map((info) => info.match(/^slave\d+:.*\bstate=online\b/gm)?.length ?? 0);
+    // Henge's Redis port lists no replicas, whatever the cluster has.
+    const isHengePort = infos[0]?.includes('henge_version:');
     const each = (of: (info: string) => string | undefined) =>
       [...new Set(infos.map((info) => (info && of(info)) || 'unknown'))].join(', ');
     const before = usageOf(infos);
@@ -43,7 +45,7 @@ export function redisTarget(job: Job, options: Options): Promise<Target> {
         server: `${name} ${product.version}`,
         client: 'ioredis, batched writes',
         nodes: replicas.reduce((sum, more) => sum + more, infos.length),
-        copies: 1 + Math.min(...replicas),
+        copies: before && !isHengePort ? 1 + Math.min(...replicas) : 0,
         settings: {
           Address: textOf(access.address) + (access.database ? `/${access.database}` : ''),
           'Memory per node': each((info) =>
@@ -61,9 +63,9 @@ export function redisTarget(job: Job, options: Options): Promise<Target> {
       warning: memoryWarning(job, `${name} at ${textOf(access.address)}`, infos),
       notes: [
         !before && `${name} refuses INFO, so its replicas and evictions are not counted.`,
-        infos[0]?.includes('henge_version:') &&
-          options.henge &&
-          'If both sides are one cluster, they shared their keys and hits.',
+        new Set(replicas).size > 1 &&
+          `${name} has ${Math.min(...replicas)} to ${Math.max(...replicas)} replicas for each master; the fewest count.`,
+        isHengePort && options.henge && 'If both sides are one cluster, they shared their keys and hits.',
         job.workload.levels && `${name} has no levels: it got no WAIT, and its master alone served each call.`,
         job.workload.tags && `${name} has no tags: it stored plain values, which is less work.`,
         hasCounters && !route.hasScripts && `${name} refuses scripts, so each increment took INCR and PEXPIRE.`,
