@@ -64,7 +64,7 @@ export function redisTarget(job: Job, options: Options): Promise<Target> {
       notes: [
         !before && `${name} refuses INFO, so its replicas and evictions are not counted.`,
         new Set(replicas).size > 1 &&
-          `${name} has ${Math.min(...replicas)} to ${Math.max(...replicas)} replicas for each master; the fewest count.`,
+          `${name} has ${Math.min(...replicas)} to ${Math.max(...replicas)} replicas per master; the fewest count.`,
         isHengePort && options.henge && 'If both sides are one cluster, they shared their keys and hits.',
         job.workload.levels && `${name} has no levels: it got no WAIT, and its master alone served each call.`,
         job.workload.tags && `${name} has no tags: it stored plain values, which is less work.`,
