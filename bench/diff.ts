@@ -17,7 +17,8 @@ import {
   verdictOf,
 } from '../src/bench/report/index.js';
 import { differs, ROUNDS_MIN, unpairedRatio } from '../src/bench/report/statistics.js';
-import { columns, counted, printableLines, section } from '../src/bench/report/wording.js';
+import { columns, printableLines, section } from '../src/bench/report/wording.js';
+import { counted } from '../src/formats/wording.js';
 import { type DiffRow, entriesOf } from './diff/entries.js';
 
 interface Pair {

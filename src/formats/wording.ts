@@ -13,8 +13,10 @@ export function count(value: number): string {
   return countFormat.format(value);
 }
 
-export const nodeCount = (nodes: number): string => (nodes === 1 ? '1 node' : `${count(nodes)} nodes`);
-export const itemCount = (items: number): string => (items === 1 ? '1 item' : `${count(items)} items`);
+export const counted = (value: number, noun: string): string =>
+  value === 1 ? `1 ${noun}` : `${count(value)} ${noun}s`;
+export const nodeCount = (nodes: number): string => counted(nodes, 'node');
+export const itemCount = (items: number): string => counted(items, 'item');
 export const copyCount = (copies: number): string => (copies === 1 ? 'one copy' : `${copies} copies`);
 
 /** `2 copies`, or `1 of 2 copies` if some slot has fewer than the replication factor. */

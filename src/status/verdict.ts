@@ -2,7 +2,7 @@
  * Says in one line whether all is well. It only sums up the findings of assessment.ts, and judges nothing itself. The
  * dashboard's browser runs this file, so it uses nothing of Node.
  */
-import { isAlarming } from '../formats/wording.js';
+import { counted, isAlarming } from '../formats/wording.js';
 import type { ClusterFinding, MemberAssessment, MemberStats } from './assessment.js';
 
 interface Assessed {
@@ -29,17 +29,15 @@ export function verdictOf(cluster: Assessed): Verdict {
   const { findings, nodes, lost } = cluster;
   const serving = nodes.filter(({ condition }) => SERVING.includes(condition)).length;
   const facts = [
-    `${serving} of ${several(nodes.length, 'node')} ${serving === 1 ? 'serves' : 'serve'}`,
+    `${serving} of ${counted(nodes.length, 'node')} ${serving === 1 ? 'serves' : 'serve'}`,
     ...(lost.length > 0 ? [`${lost.length === 1 ? `${lost[0]?.name} is` : `${lost.length} more are`} lost`] : []),
     registryText(cluster),
   ].join(', ');
   const problems = findings.filter(isAlarming).length;
-  if (problems > 0) return { level: 'problem', text: `${several(problems, 'problem')}: ${facts}.` };
-  if (findings.length > 0) return { level: 'warning', text: `${several(findings.length, 'warning')}: ${facts}.` };
+  if (problems > 0) return { level: 'problem', text: `${counted(problems, 'problem')}: ${facts}.` };
+  if (findings.length > 0) return { level: 'warning', text: `${counted(findings.length, 'warning')}: ${facts}.` };
   return { level: 'well', text: `${serving < nodes.length ? 'A planned change' : 'All is well'}: ${facts}.` };
 }
-
-const several = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
 
 function registryText({ findings, nodes }: Assessed): string {
   const [, text] = REGISTRY_TEXTS.find(([meant]) => findings.some(({ code }) => code === meant)) ?? [];

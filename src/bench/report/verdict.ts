@@ -5,6 +5,7 @@
  * and wins only if it beats every peer that ran to the end. It wins none in a workload in which its calls failed. The
  * strings are raw text: renderers escape them.
  */
+import { counted } from '../../formats/wording.js';
 import type { Case, Contender, ContenderId, Report, Timeline } from './model.js';
 import {
   type Estimate,
@@ -16,7 +17,7 @@ import {
   summarize,
   widened,
 } from './statistics.js';
-import { asPrinted, counted, formatFigure, formatInterval, formatRatio } from './wording.js';
+import { asPrinted, formatFigure, formatInterval, formatRatio } from './wording.js';
 
 const SLOW_JOIN_RATIO = 1.5;
 /** A percentile of all calls that is this many times that of the median round is more than noise. */

@@ -1,4 +1,5 @@
 /** Numbers, names and tables as text. The terminal, the HTML report and the docs write a figure the same way. */
+import { counted } from '../../formats/wording.js';
 import type { Machine } from './machine.js';
 import type { Interval, Summary } from './statistics.js';
 
@@ -49,10 +50,6 @@ export function formatSpread({ spread, rounds }: Summary): string {
 
 export function formatMachine({ cpu, cores, memoryBytes, system }: Machine): string {
   return `${cpu}, ${counted(cores, 'core')}, ${formatFigure(memoryBytes / 2 ** 30, 'GiB')}, ${system}`;
-}
-
-export function counted(count: number, noun: string): string {
-  return `${formatNumber(count)} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 /** Spells out control characters, line breaks and bidirectional overrides, so that a name cannot steer a terminal. */
