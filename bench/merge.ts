@@ -28,6 +28,7 @@ const partsIn = (command: string): string[] | undefined => /--only[ =](\S*[^\s,]
 
 /** The parts whose notes do not call them by their names. */
 const PART_OF_SUBJECT: Readonly<Record<string, string>> = {
+  'A partition': 'partition',
   'A slow node': 'slow',
   Forwarding: 'forwarding',
   Goodput: 'goodput',

@@ -10,6 +10,7 @@ const NONE: Readonly<Record<string, readonly Count[]>> = {
   'join-large': ['failedReads', 'failedWrites', 'lostWrites'],
   kill: ['failedReads', 'lostWrites'],
   silence: ['failedReads', 'lostWrites'],
+  partition: ['lostWrites'],
   slow: ['lostWrites'],
 };
 

@@ -35,11 +35,11 @@ export const OPPONENTS = [...PEERS, 'henge'] as const;
 
 /** The parts that run by default, whose figures are published. */
 export const USUAL_PARTS: readonly string[] = [
-  ...['app', 'app-calls', 'kill', 'silence', 'slow', 'join', 'memory', 'hits'],
+  ...['app', 'app-calls', 'kill', 'silence', 'partition', 'slow', 'join', 'memory', 'hits'],
   ...['goodput', 'single', 'replicated', 'spread'],
 ];
 /** These need minutes for a verdict. A quick run has them only by `--only`. */
-export const LONG_PARTS: readonly string[] = ['silence', 'slow', 'goodput'];
+export const LONG_PARTS: readonly string[] = ['silence', 'partition', 'slow', 'goodput'];
 
 /** A part that hangs is ended when the run has taken twice its planned time, and at least this long. */
 const LIMIT_MS_MIN = 20 * 60_000;

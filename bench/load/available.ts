@@ -4,9 +4,10 @@
  */
 import { once } from 'node:events';
 import type { Redis } from 'ioredis';
+import { MASTER_NAME } from '../../rig/redis/sentinels.js';
 
 export const AVAILABLE_CLIENTS = ['ioredis', 'node-redis', 'glide'] as const;
-export type AvailableClient = (typeof AVAILABLE_CLIENTS)[number] | 'memjs';
+export type AvailableClient = (typeof AVAILABLE_CLIENTS)[number] | 'ioredis-sentinel' | 'memjs';
 
 export const DEADLINE_MS = 1_000;
 /** A read without a response is sent again after this time, and may then reach the other copy. */
@@ -45,10 +46,17 @@ type Address = { host: string; port: number };
 /** A lost connection also fails the calls, and those are counted. */
 const ignore = (): void => undefined;
 
+const OPENERS = {
+  ioredis: openIoredis,
+  'ioredis-sentinel': openSentinel,
+  'node-redis': openNodeRedis,
+  glide: openGlide,
+  memjs: openMemjs,
+};
+
 export async function connectAvailable(name: AvailableClient, seeds: readonly string[], isEager = false) {
   const addresses = seeds.map((seed) => ({ host: seed.split(':')[0] ?? '', port: Number(seed.split(':')[1]) }));
-  const open = { ioredis: openIoredis, 'node-redis': openNodeRedis, glide: openGlide, memjs: openMemjs }[name];
-  const [client, close] = await open(addresses, isEager);
+  const [client, close] = await OPENERS[name](addresses, isEager);
   let openReads = 0;
   const getEagerly = (key: string): Promise<unknown> =>
     persist(() => client.get(key), ++openReads <= EAGER_READS_MAX ? EAGER_HEDGE_MS : undefined).finally(
@@ -109,6 +117,16 @@ async function openIoredis(addresses: Address[], isEager: boolean): Promise<Open
     slotsRefreshInterval: REFRESH_MS,
     slotsRefreshTimeout: SILENCE_MS,
   });
+  await once(redis, 'ready');
+  redis.on('error', ignore);
+  return [redis, () => redis.disconnect()];
+}
+
+/** Without `failoverDetector` it would stay with an old master for as long as that responds. */
+async function openSentinel(sentinels: Address[]): Promise<Opened> {
+  const { Redis } = await import('ioredis');
+  // It takes the word of the first sentinel that responds, and the first may be cut off with the master.
+  const redis = new Redis({ sentinels: sentinels.toReversed(), name: MASTER_NAME, failoverDetector: true });
   await once(redis, 'ready');
   redis.on('error', ignore);
   return [redis, () => redis.disconnect()];

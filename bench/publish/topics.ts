@@ -11,6 +11,7 @@ export const TOPICS: Readonly<Record<string, readonly string[]>> = {
     ...['silence/failed', 'silence/resume', 'silence/staleRows', 'silence/lostWrites'],
     ...['kill/failed', 'kill/resume'],
   ],
+  partition: ['partition/lostWrites', 'partition/failed'],
   changes: ['slow/p99', 'slow/recovery', 'join/duration', 'join/p99'],
   app: [...paced('app/paced'), 'app/full/rate', ...paced('app/near')],
   calls: CALLS.flatMap((call) => paced(`app-calls/${call}`)),
@@ -20,4 +21,7 @@ export const TOPICS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** The README's rows. The worst loss follows them. */
-export const HEADLINES = ['silence/failed', 'silence/resume', 'slow/p99', 'app/paced/p50', 'app/full/rate'];
+export const HEADLINES = [
+  ...['partition/lostWrites', 'silence/failed', 'silence/resume', 'slow/p99'],
+  ...['app/paced/p50', 'app/full/rate'],
+];

@@ -17,7 +17,7 @@ import { TOPICS } from '../../bench/publish/topics.js';
 import type { SuiteReport } from '../../bench/suite-report.js';
 import { TestAuthority } from '../../rig/certificates.js';
 import { obstacleToQuotas } from '../../rig/cpu-quota.js';
-import { obstacleToShaping } from '../../rig/network/index.js';
+import { obstacleToNetwork, obstacleToShaping } from '../../rig/network/index.js';
 import { descendants } from '../../rig/process.js';
 import { readReport } from '../../src/bench/report/index.js';
 import { TestDaemon } from '../support/daemon.js';
@@ -177,9 +177,12 @@ describe('the compiled harness', () => {
     if (obstacle === undefined) ids.push('slow/p99', 'slow/recovery', 'slow/readRecovery', 'slow/extraReads');
     else expect(report.notes).toContain(`A slow node was not measured: ${obstacle}.`);
     const slow = obstacle === undefined ? ['slow', 'slow'] : [];
+    const cut = obstacleToNetwork() === undefined ? ['partition'] : [];
+    ids.push(...cut.map((name) => `${name}/lostWrites`));
     expect(report.cases.map(({ id }) => id)).toEqual(expect.arrayContaining(ids));
     expect(report.curves.map(({ kind }) => kind)).toEqual(['hitRatio']);
-    expect(report.timelines.map(({ event }) => event)).toEqual(['kill', 'silence', ...slow, 'join', 'join-large']);
+    const events = ['kill', 'silence', ...cut, ...slow, 'join', 'join-large'];
+    expect(report.timelines.map(({ event }) => event)).toEqual(events);
   });
 
   test('measures goodput and replica lag beside a Redis Cluster', { timeout: 2 * RUN_MS_MAX }, async ({ skip }) => {

@@ -11,6 +11,7 @@ export {
   onServerCores,
   ownCores,
   pinSelf,
+  serverPrefix,
   visitorCores,
   withoutPriority,
 } from './conditions.js';

@@ -55,6 +55,8 @@ export interface Tuning {
   readonly henge?: readonly string[];
   /** Henge has the layout of `henge init`, with a member of etcd for each of its three nodes, and not a folder. */
   readonly hasEtcd?: boolean;
+  /** Henge's registry is an etcd of one member at this local host, so that a firewall can cut a node off from it. */
+  readonly etcdHost?: Host;
   /** Henge runs on all cores, and may raise its priority. This is only for suites in which it has no rival. */
   readonly isUnconfined?: boolean;
   /** Further settings of Redis and Valkey. */
@@ -160,6 +162,7 @@ async function startHenge(context: Context, { shape, tuning }: Order): Promise<S
   const valueBytesMax = Math.min(MIB, Math.floor(memoryBytes / 32));
   const henge = await BenchCluster.start(context, {
     ...(tuning.hasEtcd && { registry: await startEtcd(context, nodes), hasOwnMembers: true }),
+    ...(tuning.etcdHost && { registry: await startEtcd(context, nodes, tuning.etcdHost) }),
     nodes,
     rf: copies,
     hosts,
@@ -174,11 +177,11 @@ async function startHenge(context: Context, { shape, tuning }: Order): Promise<S
   return { henge, seeds: henge.seeds, roots, stop: () => henge.stop() };
 }
 
-async function startEtcd(context: Context, nodes: number): Promise<Etcd> {
+async function startEtcd(context: Context, nodes: number, host?: Host): Promise<Etcd> {
   const version = versionOf('etcd');
   if (version === undefined) throw new Error('etcd is not installed');
   context.version('etcd', version);
-  return Etcd.startAsInit(serverPrefix(nodes, { needsSession: true }));
+  return host ? Etcd.start(1, host.ip) : Etcd.startAsInit(serverPrefix(nodes, { needsSession: true }));
 }
 
 async function startRedis(context: Context, { program, shape, tuning }: Order): Promise<Started> {

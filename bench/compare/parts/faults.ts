@@ -11,11 +11,13 @@ import { contenderOf, type Program } from '../contenders/index.js';
 import type { CompareContext, Part } from '../part.js';
 import { contest, type Entrant, type Figure } from './contest.js';
 import {
+  count,
   DETECTION,
   LOAD,
   onFreshCluster,
   P99,
   programsOf,
+  QUICK_TIMEOUT_MS,
   roundsOf,
   type Seen,
   SHAPE,
@@ -28,11 +30,8 @@ const SIZES = {
   full: { keys: 3_000, rate: 1_000, deleteRate: 100, warmUpMs: 1_000, quietMs: 500, faultMs: 5_000 },
   tiny: { keys: 200, rate: 200, deleteRate: 100, warmUpMs: 50, quietMs: 250, faultMs: 500 },
 };
-/**
- * Redis Cluster's `cluster-node-timeout`. Below a second, ordinary pauses such as a fork would cause failovers, and
- * a replica waits half a second to a second for its election anyway (Redis' cluster specification).
- */
-const TIMEOUTS_MS = { quick: 1_000, default: 15_000 };
+/** Redis Cluster's `cluster-node-timeout`. */
+const TIMEOUTS_MS = { quick: QUICK_TIMEOUT_MS, default: 15_000 };
 /** Redis Cluster may ping a node only after half the timeout, and then waits a whole one. */
 const DETECTION_FACTOR = 1.5;
 /** A write that takes this long has not resumed. */
@@ -60,16 +59,9 @@ interface Round extends Seen {
   readonly resumeMs: number;
 }
 
-const count = (metric: string, words: string, of: (round: Round) => number): Figure<Round> => ({
-  metric,
-  words,
-  unit: '',
-  better: 'lower',
-  of,
-});
 const FIGURES: readonly Figure<Round>[] = [
   count('failed', 'failed calls', (round) => round.failedReads + round.failedWrites + round.failedDeletes),
-  { ...count('resume', 'time until writes resume', ({ resumeMs }) => resumeMs / 1_000), unit: 's' },
+  { ...count<Round>('resume', 'time until writes resume', ({ resumeMs }) => resumeMs / 1_000), unit: 's' },
   count('staleRows', 'rows that stay stale', ({ staleRows }) => staleRows),
   count('failedReads', 'failed reads', ({ failedReads }) => failedReads),
   count('failedWrites', 'failed writes', ({ failedWrites }) => failedWrites),

@@ -7,6 +7,7 @@ import { hitRatioPart } from './hit-ratio.js';
 import { httpPart } from './http.js';
 import { joinPart, largeJoinPart } from './joins.js';
 import { memoryPart } from './memory.js';
+import { partitionPart } from './partition.js';
 import { slowPart } from './slow.js';
 import { spreadPart } from './spread.js';
 
@@ -14,6 +15,7 @@ import { spreadPart } from './spread.js';
 export const FIXED_PARTS: readonly Part[] = [
   killPart,
   silencePart,
+  partitionPart,
   slowPart,
   joinPart,
   largeJoinPart,

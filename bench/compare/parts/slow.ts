@@ -33,7 +33,7 @@ const sizeOf = ({ isTiny, isQuick }: CompareContext) => (isTiny ? TINY : isQuick
 interface Side {
   readonly contender: Contender;
   readonly program: Program;
-  readonly client: 'henge' | AvailableClient;
+  readonly client: 'henge' | Exclude<AvailableClient, 'ioredis-sentinel'>;
   readonly hedge: boolean;
 }
 

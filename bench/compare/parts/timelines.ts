@@ -28,6 +28,12 @@ export const TUNING = {
   },
 };
 
+/**
+ * The peers' failure timeout in a fault. Below a second, ordinary pauses such as a fork would cause failovers, and
+ * a replica waits half a second to a second for its election anyway (Redis' cluster specification).
+ */
+export const QUICK_TIMEOUT_MS = 1_000;
+
 export const DETECTION = {
   'Failure detection':
     `A fault has the times under "Faults". Henge: a lease of ${LEASE_MS} ms, with a folder as registry. ` +
@@ -40,6 +46,10 @@ export const WORST =
   "The timeline of a join or a fault is that of the contender's worst round, by lost writes and failed calls.";
 
 export type Seen = Omit<Timeline, 'id' | 'event' | 'contender'> & Pick<CallSummary, 'histograms'>;
+
+export function count<Round>(metric: string, words: string, of: (round: Round) => number): Figure<Round> {
+  return { metric, words, unit: '', better: 'lower', of };
+}
 
 export const p99In = (span: keyof Seen['histograms']) => percentile(99, ({ histograms }: Seen) => histograms[span]);
 

@@ -8,6 +8,7 @@ const TITLES = new Map([
   ['join', 'A node joins'],
   ['join-large', 'A node joins 2 million items'],
   ['kill', 'A node is killed'],
+  ['partition', 'A node is cut off'],
   ['silence', 'A node falls silent'],
   ['slow', 'A node turns slow'],
 ]);

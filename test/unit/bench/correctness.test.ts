@@ -47,6 +47,7 @@ test.each<[Partial<Timeline>, number]>([
   [{ event: 'join-large', lostWrites: 1, failedReads: 1 }, 2],
   [{ event: 'silence', failedReads: 1 }, 1],
   [{ event: 'slow', lostWrites: 1 }, 1],
+  [{ event: 'partition', lostWrites: 1, failedWrites: 1 }, 1],
   [{ event: 'kill', failedWrites: 3 }, 0],
   [{ event: 'kill', lostWrites: 2 }, 1],
   [{ event: 'silence', lostWrites: 2 }, 1],
