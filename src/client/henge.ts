@@ -36,6 +36,7 @@ import { checkHealth, type Health } from './routing/health-check.js';
 import { hasOneCopy } from './routing/quorum.js';
 import { RequestRouter, type RouterEvents } from './routing/request-router.js';
 import type { Topology } from './routing/routes.js';
+import { outerScopesOf } from './tags/nesting.js';
 import { Tags } from './tags/tags.js';
 import { publishLoad } from './telemetry/loads.js';
 import { type CallCounts, CallMeter, type NamespaceCounts } from './telemetry/metrics.js';
@@ -279,6 +280,12 @@ export class Henge extends Keyspace implements AsyncDisposable {
   /** @internal For `henge import`, which stores bytes with encodings of its own choice. */
   static routerOf(henge: Henge): RequestRouter {
     return henge.#parts.router;
+  }
+
+  /** @internal For `henge bench`: the keys behind `prefix`, whose tags have no markers in the namespaces around it. */
+  static apart(henge: Henge, prefix: string): Keyspace {
+    for (const outer of outerScopesOf(prefix)) henge.#parts.tags.clock.refused.add(outer, Number.POSITIVE_INFINITY);
+    return henge.behind(prefix);
   }
 
   /**

@@ -11,7 +11,7 @@ import {
   runOperation,
 } from '../../bench/load/index.js';
 import { planOf } from '../../bench/workload/index.js';
-import type { Henge } from '../../client/index.js';
+import { Henge } from '../../client/index.js';
 import { withCluster } from '../session.js';
 import { FirstPass, type PassCounts } from './first-pass.js';
 import { type Job, type Options, TAGGED, WARM_UP, WARM_UP_KEYS } from './job.js';
@@ -99,7 +99,7 @@ interface Client {
 function hengeClient(cluster: Henge, { job, options }: Setup): Client {
   // Tags have markers in their namespace, which must go with the run's keys.
   const { tags } = job.workload;
-  const driver = hengeDriver(cluster, tags ? cluster.behind(job.prefix + TAGGED) : cluster);
+  const driver = hengeDriver(cluster, tags ? Henge.apart(cluster, job.prefix + TAGGED) : cluster);
   return {
     // Henge's own getOrSet merges concurrent reads of a key, which would spare it calls that a Redis gets.
     driver: options.against === undefined ? driver : { ...driver, getOrSet: undefined },

@@ -62,8 +62,8 @@ export class RefusedScopes {
     return this.#until.size > 0 && (this.#until.get(scope) ?? Number.NEGATIVE_INFINITY) > this.clock.now;
   }
 
-  add(scope: string): void {
+  add(scope: string, forMs = REFUSAL_MS): void {
     if (this.#until.size >= REFUSALS_MAX) this.#until.clear();
-    this.#until.set(scope, this.clock.now + REFUSAL_MS);
+    this.#until.set(scope, this.clock.now + forMs);
   }
 }
