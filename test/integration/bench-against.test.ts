@@ -344,6 +344,21 @@ describe.skipIf(redis === undefined)('henge bench --against', { timeout: 90_000 
     expect((await bench(`--against ${address}`)).stderr).toContain('is a read-only replica');
   });
 
+  test('a replica that has stopped is not counted as a copy', async () => {
+    const [master, replica] = [await server('--repl-diskless-sync-delay', '0'), await server()];
+    const copies = async () => {
+      await bench(`--against ${master.address} --no-henge -k 9 --rate 20 ${reports()}`);
+      return /Redis keeps (.*?) of each item/.exec(page())?.[1];
+    };
+    await replica.client.replicaof('127.0.0.1', Number(master.address.split(':')[1]));
+    await expect.poll(() => master.client.info('replication'), LONG).toContain('state=online');
+    expect(await copies()).toBe('2 copies');
+    process.kill(replica.pid, 'SIGSTOP');
+    using _ = { [Symbol.dispose]: () => process.kill(replica.pid, 'SIGCONT') };
+    await expect.poll(() => master.client.info('replication'), LONG).toMatch(/state=online.*lag=\d\d/);
+    expect(await copies()).toBe('one copy');
+  });
+
   test.for([
     ['SIGSTOP', 'DEADLINE'],
     ['SIGKILL', 'UNREACHABLE'],

@@ -31,7 +31,8 @@ export function redisTarget(job: Job, options: Options): Promise<Target> {
     };
     const product = productOf(infos[0] ?? '');
     const name = source.isCluster ? `${product.name} Cluster` : product.name;
-    const replicas = infos.map((info) => info.match(/^slave\d+:.*\bstate=online\b/gm)?.length ?? 0);
+    // A stopped replica stays online for a minute. Its lag is the seconds since it last acknowledged anything.
+    const replicas = infos.map((info) => info.match(/^slave\d+:.*\bstate=online\b.*\blag=\d\b/gm)?.length ?? 0);
     // Henge's Redis port lists no replicas, whatever the cluster has.
     const isHengePort = infos[0]?.includes('henge_version:');
     const each = (of: (info: string) => string | undefined) =>
