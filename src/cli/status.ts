@@ -121,7 +121,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'copies', align: 'right', isSpare: true },
   ...numbers('items', 'bytes', 'memory'),
   ...DELAY_COLUMNS,
-  { title: 'hit ratio', align: 'right', isSpare: true },
+  { title: 'hits since start', align: 'right', isSpare: true },
   { title: 'up', align: 'right', isSpare: true },
   { title: 'version', isSpare: true },
 ];

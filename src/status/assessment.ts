@@ -389,11 +389,11 @@ function nodeFindings(node: Node, isSilent: boolean): ClusterFinding[] {
   const others = node.warnings.filter(({ code }) => !WITH_OWN_FINDING.includes(code));
   return [
     ...faultsOf(node).map(
-      ({ text }): ClusterFinding => ({
+      ({ code, text }): ClusterFinding => ({
         level: 'problem',
         code: 'not-serving',
         nodes,
-        text: `${name} does not serve: ${text}`,
+        text: code === 'orphaned' ? `${name}: ${text}` : `${name} does not serve: ${text}`,
       }),
     ),
     ...others.map(

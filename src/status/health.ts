@@ -123,7 +123,7 @@ export const notServing = (code: ReasonCode, text: string): HealthReport => ({ .
 /** What a worker reports when its primary process is gone. */
 export const ORPHANED = notServing(
   'orphaned',
-  'the primary process is gone: its workers end within ten minutes; start the node again',
+  'the primary process is gone: its workers serve on for at most ten minutes; start the node again',
 );
 
 /** By its code: what a finding says, and whether it holds. */

@@ -2,12 +2,14 @@
  * Says in one line whether all is well. It only sums up the findings of assessment.ts, and judges nothing itself. The
  * dashboard's browser runs this file, so it uses nothing of Node.
  */
+import type { RebalanceStatus } from '../cluster/index.js';
 import { counted, isAlarming } from '../formats/wording.js';
 import type { ClusterFinding, MemberAssessment, MemberStats } from './assessment.js';
 
 interface Assessed {
   readonly findings: readonly ClusterFinding[];
   readonly nodes: readonly (Pick<MemberAssessment, 'name' | 'condition'> & { readonly stats?: MemberStats })[];
+  readonly rebalance: Pick<RebalanceStatus, 'state' | 'isPaused'>;
   readonly lost: readonly { readonly name: string }[];
 }
 
@@ -26,17 +28,20 @@ const REGISTRY_TEXTS: readonly (readonly [ClusterFinding['code'], string])[] = [
 ];
 
 export function verdictOf(cluster: Assessed): Verdict {
-  const { findings, nodes, lost } = cluster;
+  const { findings, nodes, lost, rebalance } = cluster;
   const serving = nodes.filter(({ condition }) => SERVING.includes(condition)).length;
   const facts = [
     `${serving} of ${counted(nodes.length, 'node')} ${serving === 1 ? 'serves' : 'serve'}`,
     ...(lost.length > 0 ? [`${lost.length === 1 ? `${lost[0]?.name} is` : `${lost.length} more are`} lost`] : []),
     registryText(cluster),
+    ...(rebalance.isPaused ? ['moves of data are paused'] : []),
   ].join(', ');
   const problems = findings.filter(isAlarming).length;
   if (problems > 0) return { level: 'problem', text: `${counted(problems, 'problem')}: ${facts}.` };
   if (findings.length > 0) return { level: 'warning', text: `${counted(findings.length, 'warning')}: ${facts}.` };
-  return { level: 'well', text: `${serving < nodes.length ? 'A planned change' : 'All is well'}: ${facts}.` };
+  const isChanging =
+    serving < nodes.length || rebalance.state !== 'idle' || nodes.some(({ condition }) => condition === 'drain');
+  return { level: 'well', text: `${isChanging ? 'A planned change' : 'All is well'}: ${facts}.` };
 }
 
 function registryText({ findings, nodes }: Assessed): string {

@@ -162,6 +162,35 @@ describe.skipIf(!hasChromium('the dashboard in an incident'))('the dashboard', (
     await page.getByText('The key cannot be explained: the node does not answer.').waitFor();
   });
 
+  it('marks an explanation as old after a while, until the key is explained again', async () => {
+    await using page = await open((page) => page.clock.install());
+    const explain = async () => {
+      await page.getByLabel('Explain a key').fill('key:1');
+      await page.keyboard.press('Enter');
+      await page.locator('#explained:not([data-old])').getByText('key:1: ').waitFor();
+    };
+    await explain();
+    await page.clock.fastForward(60_000);
+    await page.locator('#explained[data-old]').waitFor();
+    await explain();
+  });
+
+  it('says at the top that a drain is paused', async () => {
+    await using page = await open(undefined, `${cluster.node('a').http}/#d`);
+    page.on('dialog', (dialog) => dialog.accept());
+    await page.getByRole('button', { name: 'Pause moves of data' }).click();
+    await page.getByRole('button', { name: 'Resume moves of data' }).waitFor();
+    await page.getByRole('button', { name: 'Drain d' }).click();
+    await page.locator('#drains').getByText('The drain of d is paused.').waitFor();
+    const verdict = 'A planned change: 4 of 4 nodes serve, the registry works, moves of data are paused.';
+    await expect.poll(() => textOf(page, '#verdict')).toBe(verdict);
+    await page.getByRole('button', { name: 'Keep d' }).click();
+    await page.locator('#drains').getByText('The drain of d is called off.').waitFor();
+    await page.getByRole('button', { name: 'Resume moves of data' }).click();
+    await page.getByText('All is well: 4 of 4 nodes serve, the registry works.').waitFor();
+    await cluster.isInSync();
+  });
+
   it.each([
     [401, 'wrong user or password', 'refuses the sign-in: wrong user or password. Reload to sign in.'],
     [503, 'the node is starting', 'responds with an error: the node is starting.'],

@@ -79,7 +79,7 @@ test('henge status succeeds only when every node serves, and names the reason of
   const { status: exit, stdout, stderr } = await status('status');
   orphaned.killAll();
   expect(exit).toBe(1);
-  expect(stdout).toContain('b does not serve: the primary process is gone');
+  expect(stdout).toContain('b: the primary process is gone: its workers serve on');
   expect(stderr).toContain('Not serving: b.');
 });
 

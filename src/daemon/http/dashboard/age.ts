@@ -12,7 +12,7 @@ const WAIT_MS_MAX = 1_000;
 interface View {
   /** The node that serves the page. */
   readonly servedBy: string;
-  readonly nodes: readonly { readonly name: string; readonly http?: string }[];
+  readonly nodes: readonly { readonly name: string; readonly http?: string; readonly stats?: object }[];
 }
 
 /** The keys are names for people too. */
@@ -50,7 +50,7 @@ function drawOutage(cluster: Feed<View>, isAlive: boolean): void {
   fill('outage-reason', reasonOf(cluster, isAlive) + since);
   // The port takes both http:// and https://; with certificates only the second works from elsewhere.
   const links = (body?.nodes ?? [])
-    .filter(({ name, http }) => http && name !== body?.servedBy)
+    .filter(({ name, http, stats }) => http && stats && name !== body?.servedBy)
     .map(({ name, http }) => element('a', { key: name, href: `${location.protocol}//${http}/` }, [name]));
   fill('outage-links', ...(links.length > 0 ? ['Open the dashboard of another node:', ...links] : []));
 }

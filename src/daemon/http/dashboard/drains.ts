@@ -35,4 +35,7 @@ export function followDrains({ nodes, lost }: View): void {
   }
 }
 
-export const drainLines = (): string[] => [...drains].map(([name, stage]) => `The drain of ${name} ${TEXTS[stage]}.`);
+export function drainLines(isPaused: boolean): string[] {
+  const textOf = (name: string, stage: Stage) => (isPaused && isDrained(name) ? 'is paused' : TEXTS[stage]);
+  return [...drains].map(([name, stage]) => `The drain of ${name} ${textOf(name, stage)}.`);
+}

@@ -3,7 +3,11 @@ import { printableLine } from '../../../formats/printable.js';
 import { ask } from './ask.js';
 import { $, fill, sentence, timeOfDay } from './write.js';
 
+/** An explanation is not updated. */
+const CURRENT_MS = 15_000;
+
 let lastQuestion = 0;
+let aging: ReturnType<typeof setTimeout> | undefined;
 
 export async function explainKey(event: Event): Promise<void> {
   event.preventDefault();
@@ -13,6 +17,10 @@ export async function explainKey(event: Event): Promise<void> {
     if (question !== lastQuestion) return;
     Object.assign($('explanation'), { textContent, className });
     fill('explained-at', time);
+    const { dataset } = $('explained');
+    delete dataset.old;
+    clearTimeout(aging);
+    if (time !== '') aging = setTimeout(() => Object.assign(dataset, { old: `old: ${time}` }), CURRENT_MS);
   };
   show('Waiting for the nodes …');
   await ask<{ lines: string[] }>(`/v1/explain?${new URLSearchParams({ key })}`).then(

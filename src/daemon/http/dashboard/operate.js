@@ -32,7 +32,7 @@ export function drawOperate({ roles, rebalance }, node) {
 
 function drawDrains() {
   if (member !== undefined) fill('drain', `${isDrained(member.name) ? 'Keep' : 'Drain'} ${member.name}`);
-  for (const id of ['drains', 'drains-ordered']) fillList(id, drainLines());
+  for (const id of ['drains', 'drains-ordered']) fillList(id, drainLines(isPaused));
 }
 
 /** A request that still waits counts too, so that it can be withdrawn. */
