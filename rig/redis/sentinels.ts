@@ -1,4 +1,4 @@
-/** Redis Sentinel: a process on each host, of which a majority promotes the replica of a master that it cannot reach. */
+/** Redis Sentinel: a process on each host. A majority of them promotes the replica of an unreachable master. */
 import { execFile } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
