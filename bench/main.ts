@@ -72,6 +72,8 @@ interface Command {
   run(words: readonly string[]): Promise<number>;
 }
 
+const SUITE_FLAGS = ['quick', 'html', 'json', 'traces', 'kill', 'memory', 'items', 'only', 'offline'] as const;
+
 const COMMANDS = new Map<string, Command>([
   ['compare', { flags: ['quick', 'html', 'json', 'workload', 'against', 'only', 'offline', 'tiny'], run: runCompare }],
   ['soak', { flags: ['minutes', 'quick', 'html', 'json'], run: soak }],
@@ -81,7 +83,7 @@ const COMMANDS = new Map<string, Command>([
   ...SUITE_NAMES.map((name): [string, Command] => [
     name,
     {
-      flags: ['quick', 'html', 'json', 'traces', 'kill', 'memory', 'items', 'minutes', 'only', 'offline'],
+      flags: name === 'grants' ? [...SUITE_FLAGS, 'minutes'] : SUITE_FLAGS,
       run: () => runSuite(name),
     },
   ]),
