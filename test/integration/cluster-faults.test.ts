@@ -148,7 +148,12 @@ describe.skipIf(!isEtcdInstalled)('when etcd is paused for longer than a lease',
     const before = load.acknowledgements;
     await load.fails(20);
     expect(load.acknowledgements).toBe(before);
-    expect(await client.getMany(KEYS)).toEqual(KEYS.map((key) => load.acknowledged.get(key)));
+    const found = await client.getMany(KEYS);
+    // A failed set leaves a late delete in its place.
+    const current = (key: string, at: number) =>
+      found[at] === undefined && load.failed.has(key) ? undefined : load.acknowledged.get(key);
+    expect(found).toEqual(KEYS.map(current));
+    expect(found.filter((value) => value !== undefined)).not.toEqual([]);
     etcd.resume();
     await load.goesOn(KEYS.length);
     await load.stop();

@@ -188,5 +188,5 @@ test('a machine of henge init, which demands a password', LONG, async () => {
 
 test('dev.yaml demands nothing, and so publishes its ports to this machine only', () => {
   const { ports } = parse(readFileSync('deploy/container/dev.yaml', 'utf8')).services.dev;
-  expect(ports).toEqual([1, 2, 3].map(() => expect.stringMatching(/^127\.0\.0\.1:/)));
+  expect(ports).toEqual([1, 2, 3, 4].map(() => expect.stringMatching(/^127\.0\.0\.1:/)));
 });

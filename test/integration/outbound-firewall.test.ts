@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { Cluster } from '../../rig/cluster.js';
+import { commandFor } from '../../rig/command.js';
 import { Network, obstacleToNetwork } from '../../rig/network/index.js';
 import { Henge } from '../../src/client/index.js';
 
@@ -37,7 +38,9 @@ test.for([
   const from = log.length;
 
   await cluster.startNode('c');
-  await expect.poll(() => JSON.stringify(cluster.log)).toMatch(trial.warning);
+  // The log has a warning as it first was, perhaps before the second dial had failed.
+  const status = async () => (await commandFor(cluster.node('a').address)('status', '--json')).stdout;
+  await expect.poll(isReturn ? () => JSON.stringify(cluster.log) : status).toMatch(trial.warning);
   await sleep(WATCHED_MS);
 
   const epochs = log.slice(from).filter(({ event }) => event === 'topology');

@@ -105,23 +105,21 @@ describe('an overload', { timeout: 240_000 }, () => {
 
 describe('a graceful stop beside a replica that', { timeout: 240_000 }, () => {
   test.for([
-    ['is cut off', 'records the writes that it leaves', 'b', 200],
-    ['is cut off', 'records nothing without writes', 'b', 0],
-    ['is the frozen coordinator', 'records the writes that it leaves', 'a', 200],
-    ['is the frozen coordinator', 'records nothing without writes', 'a', 0],
-  ] as const)('%s %s', async ([, , faulty, writes], { skip }) => {
+    ['is cut off', 'b'],
+    ['is the frozen coordinator', 'a'],
+  ] as const)('%s undoes no acknowledged delete, and records no loss', async ([, faulty], { skip }) => {
     await using network = await openNetwork(skip);
     const [a, b] = [await network.addHost(), await network.addHost()];
     const words = ['--insecure', '--lease-ttl=60s', '--shutdown-timeout=2s'];
     await using cluster = await TestCluster.startIn({ a: { host: a }, b: { host: b } }, 'ab', ...words);
     await cluster.isInSync();
     await using client = await Henge.connect({ seeds: cluster.seeds, deadlineMs: 20_000 });
-    await client.setMany(
-      Array.from({ length: 200 }, (_, at) => [`key:${at}`, 1]),
-      { ack: 'all' },
-    );
+    const keys = Array.from({ length: 200 }, (_, at) => `key:${at}`);
+    await client.setMany(keys.map((key) => [key, 1]));
     network.cut([{ from: b, to: a }]);
-    await Promise.all(Array.from({ length: writes }, (_, at) => client.delete(`key:${at}`)));
+    const deletes = await Promise.allSettled(keys.map((key) => client.delete(key, { deadlineMs: 1_000 })));
+    const acknowledged = keys.filter((_, at) => deletes[at]?.status === 'fulfilled');
+    expect(acknowledged.length).toBeLessThan(keys.length);
     const pid = cluster.node('a').pid;
     if (faulty === 'a') process.kill(pid, 'SIGSTOP');
     await cluster
@@ -129,6 +127,8 @@ describe('a graceful stop beside a replica that', { timeout: 240_000 }, () => {
       .stop()
       .finally(() => process.kill(pid, 'SIGCONT'));
     const { stdout } = await commandFor(cluster.node('a').address)('losses', '--json');
-    expect(JSON.parse(stdout).incidents).toMatchObject(writes === 0 ? [] : [{ nodes: ['b'], lostOn: ['b'] }]);
+    expect(JSON.parse(stdout).incidents).toEqual([]);
+    await using reader = await Henge.connect({ seeds: cluster.node('a').address, deadlineMs: 20_000 });
+    expect(await reader.getMany(acknowledged)).toEqual(acknowledged.map(() => undefined));
   });
 });

@@ -141,9 +141,10 @@ describe('henge quota', LONG, () => {
     expect(await json()).toMatchObject({ estimated: { items: false }, isOvercommitted: false });
     await cluster.node('c').kill();
     await cluster.topology('a', ({ away }) => String(away) === 'c');
-    const { stdout, stderr } = await run(cluster, 'quota', 'list');
-    expect(stdout).toContain('incomplete: the items and reads of c are missing: it is away');
-    expect(stderr).toMatch(/do not hold in full.*tightest node/);
+    const list = () => run(cluster, 'quota', 'list');
+    // A command that still finds c present has other words.
+    await expect.poll(async () => (await list()).stdout).toContain('incomplete: c is away');
+    expect((await list()).stderr).toMatch(/do not hold in full.*tightest node/);
     const incomplete = expect.arrayContaining([expect.objectContaining({ code: 'away' })]);
     expect(await json()).toMatchObject({ incomplete, isOvercommitted: true });
   });

@@ -14,6 +14,8 @@ const pause = (forMs: number): Promise<void> => new Promise((resolve) => setTime
 
 export class SteadyLoad {
   readonly acknowledged = new Map<string, number>();
+  /** A write of each of these has failed. */
+  readonly failed = new Set<string>();
   acknowledgements = 0;
   failures = 0;
   lastFailure: unknown;
@@ -72,6 +74,7 @@ export class SteadyLoad {
       await pause(PAUSE_MS);
     } catch (error) {
       this.failures++;
+      this.failed.add(key);
       this.lastFailure = error;
       await pause(FAILED_PAUSE_MS);
     }
