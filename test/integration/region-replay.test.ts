@@ -12,7 +12,9 @@ import { DEADLINE_MS } from '../../src/regions/vault.js';
 test('a replay that missed its deadline gets a longer one', async () => {
   await using cluster = await new Cluster({ words: ['--rf=1'] }).bootstrap('a');
   using proxy = await FaultProxy.open(cluster.node('a').address);
-  await using cache = await Henge.connect(urlThrough(proxy), { deadlineMs: 20_000, suspectAfterMs: 20_000 });
+  // A node's own client makes no late deletes either.
+  const options = { deadlineMs: 20_000, suspectAfterMs: 20_000, lateDeletes: false };
+  await using cache = await Henge.connect(urlThrough(proxy), options);
   await cache.set('shop:1', 'old');
   const records = [{ kind: NoteKind.CHANGE, bytes: Buffer.from('shop:1') }];
   const plan = new Plan([{ prefix: 'shop:', hasLocalSets: false }], records);
