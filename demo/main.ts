@@ -1,12 +1,9 @@
 /**
  * The demonstration: three nodes cache real cities from a slow origin. Under load, one node falls silent, one turns
  * slow, one joins, and one leaves.
- *
- *   npm start                 runs it, then leaves the cluster and its dashboard up until Ctrl-C
- *   npm start -- --once       runs it and stops; exit status 0 only if nothing was lost and no request failed
- *   npm start -- --seconds N  makes the load last N seconds, and until everything has been shown
  */
-import { parseArgs, styleText } from 'node:util';
+import { styleText } from 'node:util';
+import { parseCommandLine, refuse } from '../rig/command-line.js';
 import { readCluster } from '../src/cli/report.js';
 import { usageLines } from '../src/cli/usage/lines.js';
 import { readUsage } from '../src/usage/gather.js';
@@ -18,20 +15,22 @@ import { Traffic } from './traffic.js';
 import { verify } from './verify.js';
 import { balance, type Story, title } from './view.js';
 
+const USAGE = `npm start                 runs the demonstration, then leaves its cluster and dashboard up until Ctrl-C
+npm start -- --once       runs it and stops; exit status 0 only if nothing was lost and no request failed
+npm start -- --seconds N  makes the load last N seconds, and until everything has been shown`;
 const SECONDS_DEFAULT = 45;
 /** When the node falls silent, as a fraction of the whole time. */
 const KILL_AT = 0.13;
 
 const say = (line: string) => process.stdout.write(`${line}\n`);
 
-const { values: flags } = parseArgs({
-  options: { once: { type: 'boolean', default: false }, seconds: { type: 'string', default: String(SECONDS_DEFAULT) } },
+const { values: flags, positionals } = parseCommandLine(USAGE, {
+  once: { type: 'boolean', default: false },
+  seconds: { type: 'string', default: String(SECONDS_DEFAULT) },
 });
 const durationMs = Number(flags.seconds) * 1000;
-if (!(durationMs >= 1_000)) {
-  process.stderr.write(`--seconds takes a number from 1 on, not '${flags.seconds}'\n`);
-  process.exit(2);
-}
+if (positionals.length > 0) refuse(`The demonstration takes no argument '${positionals[0]}'.`, USAGE);
+if (!(durationMs >= 1_000)) refuse(`--seconds takes a number from 1 on, not '${flags.seconds}'`, USAGE);
 
 async function main(): Promise<number> {
   for (const line of title()) say(line);
