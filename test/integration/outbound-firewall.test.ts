@@ -40,7 +40,7 @@ test.for([
   await cluster.startNode('c');
   // The log has a warning as it first was, perhaps before the second dial had failed.
   const status = async () => (await commandFor(cluster.node('a').address)('status', '--json')).stdout;
-  await expect.poll(isReturn ? () => JSON.stringify(cluster.log) : status).toMatch(trial.warning);
+  await expect.poll(isReturn ? async () => JSON.stringify(cluster.log) : status).toMatch(trial.warning);
   await sleep(WATCHED_MS);
 
   const epochs = log.slice(from).filter(({ event }) => event === 'topology');
