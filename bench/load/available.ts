@@ -122,10 +122,10 @@ async function openIoredis(addresses: Address[], isEager: boolean): Promise<Open
   return [redis, () => redis.disconnect()];
 }
 
-/** Without `failoverDetector` it would stay with an old master for as long as that responds. */
+/** Without `failoverDetector` ioredis would stay with an old master for as long as that responds. */
 async function openSentinel(sentinels: Address[]): Promise<Opened> {
   const { Redis } = await import('ioredis');
-  // It takes the word of the first sentinel that responds, and the first may be cut off with the master.
+  // ioredis trusts the first sentinel that responds, and the first may be cut off with the master.
   const redis = new Redis({ sentinels: sentinels.toReversed(), name: MASTER_NAME, failoverDetector: true });
   await once(redis, 'ready');
   redis.on('error', ignore);

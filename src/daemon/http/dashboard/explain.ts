@@ -3,7 +3,7 @@ import { printableLine } from '../../../formats/printable.js';
 import { ask } from './ask.js';
 import { $, fill, sentence, timeOfDay } from './write.js';
 
-/** An explanation is not updated. */
+/** An explanation is never updated, so it is marked as old after this time. */
 const CURRENT_MS = 15_000;
 
 let lastQuestion = 0;
