@@ -61,6 +61,11 @@ export class Etcd implements AsyncDisposable {
     return Etcd.#start(new Etcd(certificate), size, host);
   }
 
+  /** One member on `host`, which `command` runs. */
+  static startOn(host: string, command: readonly string[]): Promise<Etcd> {
+    return Etcd.#start(new Etcd(undefined, { command }), 1, host);
+  }
+
   /** Three members with the elections that `henge init` sets. */
   static startAsInit(command?: readonly string[]): Promise<Etcd> {
     const times = Object.entries(ETCD_ELECTIONS).map(([option, value]) => `--${option}=${value}`);

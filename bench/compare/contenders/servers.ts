@@ -181,7 +181,8 @@ async function startEtcd(context: Context, nodes: number, host?: Host): Promise<
   const version = versionOf('etcd');
   if (version === undefined) throw new Error('etcd is not installed');
   context.version('etcd', version);
-  return host ? Etcd.start(1, host.ip) : Etcd.startAsInit(serverPrefix(nodes, { needsSession: true }));
+  const command = serverPrefix(nodes, { needsSession: true });
+  return host ? Etcd.startOn(host.ip, command) : Etcd.startAsInit(command);
 }
 
 async function startRedis(context: Context, { program, shape, tuning }: Order): Promise<Started> {
