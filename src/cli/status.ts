@@ -98,7 +98,7 @@ function complaintsOf({ nodes, findings, underReplicatedSlots }: AssessedCluster
   }
   const idle = nodes
     .filter(({ isAnswering, reasons }) => isAnswering && reasons.length > 0)
-    .filter(({ condition }) => !['joining', 'in', 'demoted'].includes(condition))
+    .filter(({ condition }) => !['joining', 'in', 'demoted', 'orphaned'].includes(condition))
     .map((node) => node.name);
   const isNamed = ({ code, nodes: [name = ''] }: ClusterFinding): boolean =>
     code === 'no-answer' || (code === 'not-serving' && idle.includes(name));

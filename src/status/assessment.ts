@@ -135,7 +135,9 @@ export interface ClusterFinding {
 
 export interface MemberAssessment extends Measured {
   readonly name: string;
-  /** For people: its state, or `joining`, `demoted`, `starting`, `stopping`, `unreachable`, `not serving`. */
+  /**
+   * For people: its state, or `joining`, `demoted`, `starting`, `stopping`, `orphaned`, `unreachable`, `not serving`.
+   */
   readonly condition: string;
   /** A finding of the level `problem` names it. */
   readonly hasProblem: boolean;
@@ -330,8 +332,9 @@ const warningOf = ({ warnings }: Node, meant: Finding['code']): Finding | undefi
 function conditionOf(node: Node): string {
   const { stats, state, isJoining } = node;
   if (stats === undefined) return state === 'away' ? state : 'unreachable';
-  if (faultsOf(node).length > 0) return state === 'away' ? state : 'not serving';
   const says = (meant: Finding['code']): boolean => node.reasons.some(({ code }) => code === meant);
+  if (says('orphaned') && state !== 'away') return 'orphaned';
+  if (faultsOf(node).length > 0) return state === 'away' ? state : 'not serving';
   if (says('draining') && state !== 'drain') return 'stopping';
   if (says('starting')) return 'starting';
   if (state !== 'in') return state;

@@ -18,7 +18,7 @@ export interface Verdict {
   readonly text: string;
 }
 
-const SERVING: readonly string[] = ['in', 'demoted', 'drain'];
+const SERVING: readonly string[] = ['in', 'demoted', 'drain', 'orphaned'];
 
 /** The worst comes first. */
 const REGISTRY_TEXTS: readonly (readonly [ClusterFinding['code'], string])[] = [

@@ -80,7 +80,9 @@ test('henge status succeeds only when every node serves, and names the reason of
   orphaned.killAll();
   expect(exit).toBe(1);
   expect(stdout).toContain('b: the primary process is gone: its workers serve on');
-  expect(stderr).toContain('Not serving: b.');
+  expect(stderr).toContain('b: the primary process is gone');
+  expect(stdout).toMatch(/^b .* orphaned /m);
+  expect(stdout + stderr).not.toMatch(/not serving/i);
 });
 
 test('a node that others cannot reach does not join: henge status names it, and calls and other changes go on', {

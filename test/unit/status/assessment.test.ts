@@ -2,7 +2,8 @@ import { expect, it } from 'vitest';
 import { slotsWhere } from '../../../src/cluster/index.js';
 import { epochReplicaSets, publishTable, REPLICAS_MAX, ReplicaRole, roleOf, SLOTS } from '../../../src/ring/index.js';
 import { type AssessedTopology, assess, type MemberStats } from '../../../src/status/assessment.js';
-import { examine, type NodeFacts } from '../../../src/status/health.js';
+import { examine, type NodeFacts, ORPHANED } from '../../../src/status/health.js';
+import { verdictOf } from '../../../src/status/verdict.js';
 
 const ALL = Buffer.alloc(SLOTS / 8, 0xff).toString('base64');
 const SOUND: MemberStats = { epoch: 1, uptimeMs: 60_000, unreachable: [], incomplete: '', ledItems: 100 };
@@ -182,6 +183,16 @@ it.each([
     problems,
     members: [{}, {}, { condition }],
   });
+});
+
+it.each([
+  ['in', 'orphaned', '3 of 3 nodes serve'],
+  ['away', 'away', '2 of 3 nodes serve'],
+])('a member that is %s and has lost its primary process is %s: %s', (state, condition, serving) => {
+  const { members, findings, problems } = assessed({ a: {}, b: {}, c: { state, findings: ORPHANED } });
+  expect([members[2]?.condition, problems]).toEqual([condition, ['not-serving']]);
+  const rebalance = { state: 'idle', isPaused: false } as const;
+  expect(verdictOf({ findings, nodes: members, rebalance, lost: [] }).text).toContain(`1 problem: ${serving},`);
 });
 
 it('calls that keep failing are one problem, and a lack of copies is none once they are back', () => {
