@@ -214,6 +214,18 @@ describe.skipIf(redis === undefined)('henge bench --against', { timeout: 90_000 
     for (const client of clients) expect(await client.call('acl', 'log')).toEqual([]);
   });
 
+  test('the checks before a run pass if the slot of their key moves', async () => {
+    const { address, clients, keyspaces } = await masters(redis);
+    const [source, target] = clients as [Redis, Redis];
+    const slot = await source.cluster('KEYSLOT', 'b');
+    await target.call('cluster', 'setslot', slot, 'importing', await source.cluster('MYID'));
+    await source.call('cluster', 'setslot', slot, 'migrating', await target.cluster('MYID'));
+    const workload = file('w.yaml', 'keys: 50\nmix: { get: 50%, increment: 50% }');
+    await summary(`--against ${address} --no-henge --prefix {b} -w ${workload} --rate 200 ${reports()}`);
+    expect(JSON.stringify(await report())).toContain('a script with INCR and PEXPIRE');
+    expect(await keyspaces()).not.toContain('keys=');
+  });
+
   test("the manual's user follows moving slots in a cluster that announces no address", async () => {
     const { address, clients, keyspaces } = await masters(redis);
     const [source, target] = clients as [Redis, Redis];

@@ -99,8 +99,8 @@ const infosOf = ({ masters }: Source): Promise<string[]> =>
 /** The key does not exist, so nothing changes. */
 async function checkRights(connection: Connection, key: string, hasCounters: boolean): Promise<void> {
   try {
-    await connection.call('del', key);
-    if (hasCounters) await connection.call('pexpire', key, '1');
+    await connection.call('del', key).catch(unlessRedirect);
+    if (hasCounters) await connection.call('pexpire', key, '1').catch(unlessRedirect);
   } catch (error) {
     if (!(error instanceof Refused)) throw error;
     if (error.reply.startsWith('READONLY'))
@@ -115,8 +115,17 @@ async function checkRights(connection: Connection, key: string, hasCounters: boo
 async function allowsScripts(connection: Connection, key: string): Promise<boolean> {
   const script = 'return 1';
   const sha = createHash('sha1').update(script).digest('hex');
-  return (
-    (await connection.callIfAllowed('eval', script, '1', key)) === 1 &&
-    (await connection.callIfAllowed('evalsha', sha, '1', key)) === 1
-  );
+  try {
+    await connection.call('eval', script, '1', key).catch(unlessRedirect);
+    await connection.call('evalsha', sha, '1', key).catch(unlessRedirect);
+    return true;
+  } catch (error) {
+    if (error instanceof Refused) return false;
+    throw error;
+  }
+}
+
+/** A key's slot may be on the move. Redis redirects only a command that it knows, and that the user may run. */
+function unlessRedirect(error: unknown): void {
+  if (!(error instanceof Refused && /^(ASK|MOVED) /.test(error.reply))) throw error;
 }
