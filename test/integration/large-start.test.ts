@@ -35,13 +35,20 @@ test('a join postpones the rest until it ends, needs the memory, or has lasted l
   const pausesOf = async (joinedAfter: number, bytesPerPause: number): Promise<number> => {
     let pauses = 0;
     const node = { isJoining: () => pauses < joinedAfter, usedBytes: () => pauses * bytesPerPause };
-    await awaitJoin(node, async () => pauses++);
+    await awaitJoin({ ...node, isStopping: () => false }, async () => pauses++);
     return pauses;
   };
   expect(await pausesOf(0, 0)).toBe(0);
   expect(await pausesOf(3, MIB)).toBe(4);
   expect(await pausesOf(Infinity, START_BYTES_MAX / 4)).toBe(2);
   expect(await pausesOf(Infinity, 0)).toBe(20);
+});
+
+test('a node that stops during its join does not look at its arena again, which may be closed', async () => {
+  let [pauses, looks] = [0, 0];
+  const node = { isStopping: () => pauses > 0, isJoining: () => pauses === 0, usedBytes: () => ++looks };
+  await awaitJoin(node, async () => pauses++);
+  expect({ pauses, looks }).toEqual({ pauses: 1, looks: 1 });
 });
 
 test('a file on tmpfs is allocated in the same way, if it fits there', async ({ skip }) => {

@@ -31,14 +31,21 @@ export function startBytesOf({ memory, arena }: Pick<Config, 'memory' | 'arena'>
   return arena === undefined || fitsTmpfs(arena, memory) ? Math.min(memory, START_BYTES_MAX) : memory;
 }
 
-/** Resolves when a node has joined, has filled half of what its start allocated, or has waited long enough. */
+interface StartedNode {
+  readonly isStopping: () => boolean;
+  readonly isJoining: () => boolean;
+  /** Reads the arena, which a node that stops may have closed. */
+  readonly usedBytes: () => number;
+}
+
+/** Resolves when a node has joined, stops, has filled half of what its start allocated, or has waited long enough. */
 export async function awaitJoin(
-  node: { readonly isJoining: () => boolean; readonly usedBytes: () => number },
+  node: StartedNode,
   pause: () => Promise<unknown> = () => sleep(PAUSE_MS, undefined, { ref: false }),
 ): Promise<void> {
   // One more pause follows the join, since all nodes install its closing epoch then.
   let wasJoining = false;
-  for (let left = PAUSES_MAX; left > 0 && node.usedBytes() < START_BYTES_MAX / 2; left--) {
+  for (let left = PAUSES_MAX; left > 0 && !node.isStopping() && node.usedBytes() < START_BYTES_MAX / 2; left--) {
     const isJoining = node.isJoining();
     if (!isJoining && !wasJoining) return;
     wasJoining = isJoining;

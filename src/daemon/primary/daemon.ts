@@ -275,7 +275,8 @@ export class Daemon implements NodeState {
     const { arena, log } = this.parts;
     const isStopping = (): boolean => this.#isStopping || this.#draining !== undefined;
     await awaitJoin({
-      isJoining: () => !isStopping() && (this.#plane.self?.isJoining === true || !this.#plane.isMember),
+      isStopping,
+      isJoining: () => this.#plane.self?.isJoining === true || !this.#plane.isMember,
       usedBytes: () => arena.stats().memoryUsed,
     });
     if (isStopping()) return;
