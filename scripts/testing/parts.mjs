@@ -114,8 +114,8 @@ export const TIERS = {
       files: FILES.filter((path) => OF_ADAPTERS.test(basename(path)) && !OF_OLD_VERSIONS.test(path)),
       isSlow: true,
       isNewest: true,
-      // Leaves out the old frameworks, and the comparison of the manual with the lock file.
-      title: '^(?!.*(its oldest version|with the set (?!newest)|is named in the manual))',
+      // Leaves out the old frameworks and adapters, and the comparison of the manual with the lock file.
+      title: '^(?!.*(its oldest version|with the set (?!newest)|with the adapter of|is named in the manual))',
       programs: ['servers', 'frameworks'],
     },
     sanitizers: { scripts: [native('address'), native('thread')] },

@@ -136,5 +136,7 @@ const withKeyv6 = snippets
 it.for(withKeyv6)('$heading, with Keyv 6 and $store', { tags: ['slow'] }, async ({ heading, code, store }) => {
   const { stdout, stderr } = await outputOf(heading, code.replaceAll('KeyvHenge', store));
   expect(stdout).toBe(`${USES[heading]?.prints}\n`);
-  expect(stderr).toMatch(heading === 'cache-manager' ? /HENGE_UNSUPPORTED_VERSION.*Keyv 6.*keyv@5/ : /^$/);
+  const { version } = JSON.parse(readFileSync(join(ROOT, 'node_modules/cache-manager/package.json'), 'utf8'));
+  const isForKeyv5 = heading === 'cache-manager' && Number.parseInt(version, 10) < 8;
+  expect(stderr).toMatch(isForKeyv5 ? /HENGE_UNSUPPORTED_VERSION.*Keyv 6.*keyv@5/ : /^$/);
 });
