@@ -103,6 +103,14 @@ async function run(program: string, words: string[], { token, signal }: HeldLock
   const hasGroup = !IS_WINDOWS && process.stdin.isTTY !== true;
   const env = { ...process.env, HENGE_LOCK_TOKEN: token };
   using watchdog = IS_WINDOWS ? undefined : startWatchdog(graceMs);
+  let isSignalled = false;
+  const passOn = (name: NodeJS.Signals): void => {
+    isSignalled = true;
+    // A terminal sends the signals of its keys to the command too.
+    if (hasGroup || name === 'SIGTERM') send(name);
+  };
+  // The command may run before spawn() returns. A signal without a handler would then end this process alone.
+  for (const name of PASSED_ON) process.on(name, passOn);
   const child = spawn(program, words, { stdio: 'inherit', detached: hasGroup, env });
   const target = hasGroup && child.pid !== undefined ? -child.pid : child.pid;
   if (target !== undefined) watchdog?.guard(target);
@@ -114,18 +122,11 @@ async function run(program: string, words: string[], { token, signal }: HeldLock
       return false;
     }
   };
-  let isSignalled = false;
-  const passOn = (name: NodeJS.Signals): void => {
-    isSignalled = true;
-    // A terminal sends the signals of its keys to the command too.
-    if (hasGroup || name === 'SIGTERM') send(name);
-  };
   let killer: NodeJS.Timeout | undefined;
   const end = (): void => {
     send('SIGTERM');
     killer = setTimeout(send, graceMs, 'SIGKILL');
   };
-  for (const name of PASSED_ON) process.on(name, passOn);
   signal.addEventListener('abort', end);
   try {
     const [status, killedBy] = (await once(child, 'exit')) as [number | null, NodeJS.Signals];

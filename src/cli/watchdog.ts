@@ -2,7 +2,8 @@
  * Ends a command if this process dies before it, even by SIGKILL, which no handler sees.
  *
  * A small shell waits on a pipe from this process. The system closes that pipe when this process ends, however it ends.
- * The shell is in a session of its own, so signals to this process's group do not reach it.
+ * The shell is in a session of its own, so signals to this process's group do not reach it. A SIGKILL between the
+ * command's start and `guard` leaves the command running.
  */
 import { spawn } from 'node:child_process';
 

@@ -220,13 +220,23 @@ describe('on a single default node', () => {
   });
 
   test('a command and its children end when henge lock is killed, even if they ignore SIGTERM', async () => {
-    const script = `trap 'echo asked' TERM; (trap '' TERM; echo ready; exec sleep 100) & wait; wait`;
+    // A SIGINT comes back only after the watchdog has learned of the command.
+    const stubborn = `(trap '' TERM; kill -INT $PPID; exec sleep 100)`;
+    const script = `trap 'echo asked' TERM; trap 'echo ready' INT; ${stubborn} & wait; wait; wait`;
     const words = ['lock', 'killed', '-s', node.address, '--ttl=5s', '--', 'sh', '-c', script];
     const child = spawn(process.execPath, [MAIN, ...words]);
     await once(child.stdout, 'readable');
     child.kill('SIGKILL');
     // The output ends with the last process that has it.
     expect(await text(child.stdout)).toBe('ready\nasked\n');
+  });
+
+  test('a signal in the first moment of a command is passed on, and the lock is released', async () => {
+    const words = ['lock', 'early', '-s', node.address, '--', 'sh', '-c', 'kill -TERM $PPID; exec sleep 100'];
+    // The command often runs before its parent goes on.
+    for (let round = 0; round < 5; round++)
+      expect(await once(spawn(process.execPath, [MAIN, ...words]), 'exit')).toEqual([143, null]);
+    expect(await (await connect(node.address)).lockHolder('early')).toBeUndefined();
   });
 
   test("after a signal, the lock is kept until the command's children have ended", async () => {
