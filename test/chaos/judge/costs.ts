@@ -33,7 +33,7 @@ export interface Failure extends Span {
   readonly level: string;
   readonly code: string;
   readonly maybeApplied: boolean;
-  /** If the call began behind its client's unfinished write of the key: until when it waited for that. */
+  /** If the call began behind its client's unfinished or failed write of the key: until when it waited for that. */
   readonly heldUntilMs?: number | undefined;
 }
 

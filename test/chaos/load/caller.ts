@@ -49,7 +49,7 @@ export class Caller implements Disposable {
   longestReadMs = 0;
   longestWriteMs = 0;
   readonly #stalls = new Stalls();
-  /** The last unfinished write of each key, by client. */
+  /** The last write of each key, by client, unless it has succeeded. A failed one may go on as a late delete. */
   readonly #writesOf = perClient(() => new Map<string | undefined, { endedMs: number }>());
   #period: Period | undefined;
 
@@ -117,6 +117,8 @@ export class Caller implements Disposable {
       const tookMs = endedMs - beganMs - (this.#stalls.totalMs - stalledMs);
       this.#time(call, tookMs);
       succeed?.(tookMs);
+      own.endedMs = endedMs;
+      if (writes.get(key) === own) writes.delete(key);
       return { beganMs, endedMs, outcome: 'ok', value, client };
     } catch (error) {
       const endedMs = nowMs();
@@ -132,9 +134,6 @@ export class Caller implements Disposable {
         this.failures.push({ beganMs, endedMs, isWrite, level, kind, code, maybeApplied, heldUntilMs });
       }
       return { beganMs, endedMs, outcome: isWrite && maybeApplied ? 'unsure' : 'refused', value: undefined, client };
-    } finally {
-      own.endedMs = nowMs();
-      if (writes.get(key) === own) writes.delete(key);
     }
   }
 
