@@ -19,7 +19,7 @@ import * as unstorage from '../../../../src/adapters/unstorage.js';
 import { HOUR_MS } from '../../session-apps.js';
 import { serveExpress } from '../../web.js';
 import { type Build, TODAY } from '../builds.js';
-import { type App, type Calls, type Load, present, unserved } from './load.js';
+import { type App, type Calls, type Load, Overwrites, present, unserved } from './load.js';
 
 const ADAPTERS = { bentocache, keyv, 'rate-limit': limits, session, unstorage };
 /** Fewer than the hot caller's requests, so that refunds which lag behind lead to a false 429. */
@@ -117,10 +117,14 @@ async function sessions({ build, client, name, keys }: App, options: session.Ses
 async function keyvCalls({ build, client, name, keys }: App): Promise<Calls> {
   const cache = new Keyv({ store: new (adapterOf(build, 'keyv').KeyvHenge)(client), namespace: name });
   await Promise.all(keys.map((key) => cache.set(key, 'kept')));
+  const overwrites = new Overwrites();
   return {
-    get: (key) => present(cache.get(key)),
-    getMany: () => present(cache.getMany([...keys]).then((values) => values.every(Boolean))),
-    set: (key, draw) => present(cache.set(key, 'kept', draw < 0.5 ? HOUR_MS : undefined)),
+    get: (key) => overwrites.present(key, cache.get(key)),
+    getMany: async () => {
+      const values = await cache.getMany([...keys]);
+      await Promise.all(keys.map((key, at) => overwrites.present(key, Promise.resolve(values[at]))));
+    },
+    set: (key, draw) => overwrites.watch(key, present(cache.set(key, 'kept', draw < 0.5 ? HOUR_MS : undefined))),
     'delete and set': (key) => Promise.all([cache.delete(`other:${key}`), present(cache.set(`other:${key}`, 1))]),
   };
 }

@@ -1,7 +1,7 @@
 /** A load that knows what each of its calls must return. Its keys are even, so a fault of any node meets some. */
 import type { Keyspace } from '../../../../src/client/index.js';
 import { noise } from '../stock.js';
-import { type App, type Calls, expectValue, type Load, STOCKED, unserved, wrong } from './load.js';
+import { type App, type Calls, expectValue, type Load, Overwrites, STOCKED, unserved, wrong } from './load.js';
 
 /** Needs several packets. */
 const PAGE = noise('page', 4_000);
@@ -25,9 +25,13 @@ export const CHECKED_LOAD: Load = {
 };
 
 function pages(cache: Keyspace): Calls {
+  const overwrites = new Overwrites();
   return {
-    'get page': async (key) => expectValue(await cache.get(`page:${key}`), PAGE),
-    'set page': (key) => cache.set(`page:${key}`, PAGE),
+    'get page': async (key) => {
+      const found = await cache.get(`page:${key}`);
+      if (!(await overwrites.explain(key, found))) expectValue(found, PAGE);
+    },
+    'set page': (key) => overwrites.watch(key, cache.set(`page:${key}`, PAGE)),
   };
 }
 
@@ -44,17 +48,18 @@ class Progress {
 
 /** Each write stores a higher number. A read must see all writes that were acknowledged before it began. */
 function registers(cache: Keyspace): Calls {
-  const progress = new Progress();
+  const [progress, overwrites] = [new Progress(), new Overwrites()];
   const reading = (read: 'primary' | 'quorum') => async (key: string) => {
     const { acknowledged } = progress.of(key);
     const found = await cache.get<number>(`register:${key}`, { read });
+    if (await overwrites.explain(key, found)) return;
     if (found === undefined) throw wrong('MISS');
     if (found < acknowledged) throw wrong('OLD_VALUE');
   };
   const writing = (options?: typeof QUORUM) => async (key: string) => {
     const register = progress.of(key);
     const value = ++register.sent;
-    await cache.set(`register:${key}`, value, options);
+    await overwrites.watch(key, cache.set(`register:${key}`, value, options));
     register.acknowledged = Math.max(register.acknowledged, value);
   };
   return {

@@ -1,7 +1,7 @@
 /** Loads on the client's own methods. They may use only what the last release has. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Keyspace } from '../../../../src/client/index.js';
-import { type App, type Calls, type Load, present, STOCKED } from './load.js';
+import { type App, type Calls, type Load, Overwrites, STOCKED } from './load.js';
 
 const BULK_KEYS = Array.from({ length: 500 }, (_, index) => `bulk:${index}`);
 const LARGE = Buffer.alloc(1_200_000, 'more than one chunk');
@@ -54,11 +54,11 @@ function mix(cache: Keyspace, app: App): Calls {
 }
 
 /** For keys that nothing deletes. */
-function reads(cache: Keyspace): Calls {
+function reads(cache: Keyspace, overwrites = new Overwrites()): Calls {
   return {
-    get: (key) => present(cache.get(key)),
-    nearest: (key) => present(cache.get(key, { read: 'nearest' })),
-    has: (key) => present(cache.has(key)),
+    get: (key) => overwrites.present(key, cache.get(key)),
+    nearest: (key) => overwrites.present(key, cache.get(key, { read: 'nearest' })),
+    has: (key) => overwrites.present(key, cache.has(key)),
   };
 }
 
@@ -81,10 +81,11 @@ function clears(cache: Keyspace, app: App): Calls {
 }
 
 function bulk(cache: Keyspace): Calls {
+  const overwrites = new Overwrites();
   return {
-    ...reads(cache),
+    ...reads(cache, overwrites),
     'get within': (key) => cache.get(`bulk:${key}`),
-    set: (key) => cache.set(key, 2),
+    set: (key) => overwrites.watch(key, cache.set(key, 2)),
     setMany: () => cache.setMany(BULK_KEYS.map((key) => [key, 1] as const)),
     getMany: () => cache.getMany(BULK_KEYS),
     touchMany: () => cache.touchMany(BULK_KEYS, '1h'),

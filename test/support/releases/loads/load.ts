@@ -2,6 +2,7 @@
  * An open load: an app that begins calls at a fixed rate, whether or not earlier ones have ended. So a client that
  * spends a round trip on each call of a hot key falls behind, and its calls miss their deadlines.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { ConnectOptions, Henge } from '../../../../src/client/index.js';
 import type { Build } from '../builds.js';
@@ -64,4 +65,27 @@ export async function present<T>(call: Promise<T>): Promise<NonNullable<T>> {
   const result = await call;
   if (!result) throw unserved('MISS');
   return result;
+}
+
+/** A set that fails leaves no old value, so its key may be a miss from then on. */
+export class Overwrites {
+  readonly #failed = new Set<string>();
+
+  watch<T>(key: string, set: Promise<T>): Promise<T> {
+    set.catch(() => this.#failed.add(key));
+    return set;
+  }
+
+  /** Whether the key was not found, and a set of it has failed. */
+  async explain(key: string, found: unknown): Promise<boolean> {
+    if (found !== undefined && found !== false) return false;
+    // A read may end just before the failed set that it has waited for.
+    await nextTurn();
+    return this.#failed.has(key);
+  }
+
+  /** Like `present`, for a read of this key. */
+  async present(key: string, read: Promise<unknown>): Promise<void> {
+    if (!(await this.explain(key, await read))) await present(read);
+  }
 }
