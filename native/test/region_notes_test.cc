@@ -154,7 +154,8 @@ TEST("a clear is noted once it has succeeded, and spares the notes") {
     onlyOf(cluster.ask(each), Status::OK, 1);
   cluster.cut(1, 3);
   onlyOf(cluster.ask(clear("s:z")), Status::NOT_READY, 1);
-  CHECK(cluster.entriesOn(2) == (Names{"1 s:a", "4 ", "3 s:x"}));
+  // A client's clear of everything spares the Redis databases, so it is no CLEAR_ALL.
+  CHECK(cluster.entriesOn(2) == (Names{"1 s:a", "3 ", "3 s:x"}));
 }
 
 TEST("a node without slots leaves a shared clear to the others") {

@@ -83,7 +83,10 @@ TEST("a refusal on a node that is cut off and replaced leaves its client time to
   cluster.node(1).wait(0);
   CHECK(cluster.heard().empty());
   cluster.node(1).wait(henge::Leader::HEIR_WAIT_MS);
-  onlyOf(cluster.heard(), Status::NOT_READY, 2);
+  const std::vector<Response> responses = cluster.heard();
+  CHECK(responses.size() == 2);
+  CHECK(is(responses[0], Status::NOT_READY, 2));
+  CHECK(is(responses[1], Status::NOT_ENOUGH_REPLICAS, 3) && responses[1].hints == henge::protocol::Hint::REPLACED);
 }
 
 TEST("a write that arrives at the end of its deadline still gets a round trip to its replica") {
