@@ -29,6 +29,8 @@ interface Call extends Pick<Failure, 'isWrite' | 'level' | 'kind'> {
   readonly deadlines?: number;
   /** Needed for keys that are read at `quorum`, since such a read waits for its client's earlier writes. */
   readonly key?: string | undefined;
+  /** False for a write that leaves no late delete if it fails, such as an increment. */
+  readonly isOverwrite?: boolean | undefined;
 }
 
 /** Makes one thing for each client, such as an adapter. */
@@ -49,7 +51,7 @@ export class Caller implements Disposable {
   longestReadMs = 0;
   longestWriteMs = 0;
   readonly #stalls = new Stalls();
-  /** The last write of each key, by client, unless it has succeeded. A failed one may go on as a late delete. */
+  /** The last write of each key, by client, while it is unfinished or has left a late delete. */
   readonly #writesOf = perClient(() => new Map<string | undefined, { endedMs: number }>());
   #period: Period | undefined;
 
@@ -65,8 +67,13 @@ export class Caller implements Disposable {
     return new Caller(clients, random, given.deadlineMs);
   }
 
-  write<T>(level: string, run: (client: Henge) => Promise<T>, key?: string): Promise<CallResult<T>> {
-    return this.#call({ isWrite: true, level, key }, run);
+  write<T>(
+    level: string,
+    run: (client: Henge) => Promise<T>,
+    key?: string,
+    isOverwrite?: boolean,
+  ): Promise<CallResult<T>> {
+    return this.#call({ isWrite: true, level, key, isOverwrite }, run);
   }
 
   read<T>(level: string, run: (client: Henge) => Promise<T>, key?: string): Promise<CallResult<T>> {
@@ -76,7 +83,8 @@ export class Caller implements Disposable {
   /** The calls of one feature. Each may take so many deadlines. */
   of(kind: string, deadlines = 1): Calls {
     return {
-      write: (level, run, key) => this.#call({ isWrite: true, level, key, kind, deadlines }, run),
+      write: (level, run, key, isOverwrite) =>
+        this.#call({ isWrite: true, level, key, isOverwrite, kind, deadlines }, run),
       read: (level, run, key) => this.#call({ isWrite: false, level, key, kind, deadlines }, run),
     };
   }
@@ -111,14 +119,13 @@ export class Caller implements Disposable {
     const writes = this.#writesOf(client);
     const [earlier, own] = [writes.get(key), { endedMs: Number.POSITIVE_INFINITY }];
     if (isWrite && key !== undefined) writes.set(key, own);
+    let leavesDelete = false;
     try {
       const value = await run(client);
       const endedMs = nowMs();
       const tookMs = endedMs - beganMs - (this.#stalls.totalMs - stalledMs);
       this.#time(call, tookMs);
       succeed?.(tookMs);
-      own.endedMs = endedMs;
-      if (writes.get(key) === own) writes.delete(key);
       return { beganMs, endedMs, outcome: 'ok', value, client };
     } catch (error) {
       const endedMs = nowMs();
@@ -133,7 +140,13 @@ export class Caller implements Disposable {
         const heldUntilMs = earlier && Math.min(earlier.endedMs, endedMs);
         this.failures.push({ beganMs, endedMs, isWrite, level, kind, code, maybeApplied, heldUntilMs });
       }
+      leavesDelete = call.isOverwrite !== false && error instanceof HengeError && error.retryable;
       return { beganMs, endedMs, outcome: isWrite && maybeApplied ? 'unsure' : 'refused', value: undefined, client };
+    } finally {
+      if (!leavesDelete) {
+        own.endedMs = nowMs();
+        if (writes.get(key) === own) writes.delete(key);
+      }
     }
   }
 

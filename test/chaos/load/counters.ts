@@ -45,7 +45,12 @@ export class Counters implements Part {
   }
 
   async #increment({ key, increments }: Counter): Promise<void> {
-    const result = await this.#caller.write('quorum', (client) => client.increment(key, 1, { ack: 'quorum' }), key);
+    const result = await this.#caller.write(
+      'quorum',
+      (client) => client.increment(key, 1, { ack: 'quorum' }),
+      key,
+      false,
+    );
     const { beganMs, endedMs, outcome, value } = result;
     increments.push({ beganMs, endedMs, outcome, count: value });
   }
