@@ -31,9 +31,12 @@ export function isStalled(router: RequestRouter, key: Key, { steadySinceMs, dead
   // An overload may pass, and refusals usually end with a hand-over. So the read waits for those while it has time.
   const isLate = 2 * msLeft <= deadlineMs;
   const isLastTry = msLeft <= Math.max(LAST_TRY_MS, LAST_TRY_SHARE * deadlineMs);
-  const stalledMs = stalledMsOf(router, key);
-  // Only its leader may notice that a replica is silent.
-  const isHeldUp = isLate && (router.hasOverloadedNode || router.replicaWaitMs >= stalledMs);
+  const isHeldUp = isLate && (router.hasOverloadedNode || hasSilentReplica(router));
   const hasTrouble = router.hasLostNode || isHeldUp || (isLate && isLastTry && router.hasRefusingNode);
-  return hasTrouble && router.steadyAt(router.now) - steadySinceMs >= Math.min(stalledMs, deadlineMs / 2);
+  const stalledMs = Math.min(stalledMsOf(router, key), deadlineMs / 2);
+  return hasTrouble && router.steadyAt(router.now) - steadySinceMs >= stalledMs;
 }
+
+/** Only its leader may notice that. A write to a slow node, or with a slow replica, takes long too, but it ends. */
+const hasSilentReplica = (router: RequestRouter): boolean =>
+  router.replicaWaitMs >= STALLED_MS + STALLED_ROUND_TRIPS * router.roundTripMsMax;

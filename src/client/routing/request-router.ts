@@ -264,8 +264,12 @@ export class RequestRouter {
 
   /** The time that the key's leader has lately needed at least; 0 if other copies may respond for it. */
   roundTripMsOf(key: Key): number {
-    const link = this.#map.leaderOf(slotOf(key));
-    return link?.isDoubtful === false ? link.roundTrip.lastingMs : 0;
+    return roundTripMsTo(this.#map.leaderOf(slotOf(key)));
+  }
+
+  /** That of the slowest node that responds. */
+  get roundTripMsMax(): number {
+    return Math.max(0, ...this.#map.allLinks().map(roundTripMsTo));
   }
 
   isOverdue(deadlineAt: number): boolean {
@@ -690,3 +694,6 @@ const barredError = (link: NodeLink): HengeError =>
 
 /** The level of a GET; -1 for other requests. */
 const readLevel = (draft: Draft): number => (draft.opcode === Opcode.GET ? draft.flags & RequestFlag.LEVEL_MASK : -1);
+
+const roundTripMsTo = (link: NodeLink | undefined): number =>
+  link?.isDoubtful === false ? link.roundTrip.lastingMs : 0;
