@@ -72,10 +72,12 @@ export class Refill {
     const { job } = this;
     const { cluster, clock, scope, tag, deadlineAt } = job;
     const ofClock = clock.sure(scope, groupOf(tag), deadlineAt, started);
-    // The group's marker may make it needless.
-    ofClock.catch(() => undefined);
     const how = { as: ResultKind.VALUE, deadlineAt, bulk: 'crowd', level: Level.BEST } as const;
-    const ofGroup = markerOf(await cluster.read(groupKey(scope, tag), how));
+    const sureGroup = cluster.read(groupKey(scope, tag), how);
+    // Either may be needless, and a slow or lost replica of that key must not hold up the refill then.
+    for (const read of [ofClock, sureGroup]) read.catch(() => undefined);
+    const probed = await group;
+    const ofGroup = probed !== undefined && probed.marker === undefined ? undefined : markerOf(await sureGroup);
     const dead = ofGroup?.dead ?? (await ofClock);
     if (dead === ALWAYS) return { dead, stale: NEVER };
     if (ofGroup === undefined) this.clockMoment = dead;

@@ -62,6 +62,18 @@ describe('on three nodes', () => {
     ]);
   });
 
+  it('refills from the clock if the leader lacks the marker of the group, without a quorum for that', async () => {
+    await start();
+    const space = client.namespace('new');
+    disturb = ({ key, flags }) =>
+      key.includes('henge:group') && (flags & RequestFlag.LEVEL_MASK) !== 0 ? 'ignore' : undefined;
+    const soon = { deadlineMs: 4_000 };
+
+    await space.set('k', 1, { tags, ...soon });
+
+    expect(await space.get('k', soon)).toBe(1);
+  });
+
   it('sends known tags with the value, and shares the read of a marker only until it is sent', async () => {
     await start();
     disturb = (frame) => (isMarker(frame) ? undefined : 'ignore');
