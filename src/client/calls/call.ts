@@ -159,6 +159,8 @@ export interface CallTracker {
   readonly deadlineMs?: number;
   /** Later writes wait for it that could run without the key's absent copies. */
   readonly isInTheWay?: boolean;
+  /** It is a late delete that need not last, since an overwrite of its key follows. */
+  readonly isSuperseded?: boolean;
   readonly isBehindWrite?: boolean;
   /** The request that the node must have run before this one. Null: that one has failed, and is owed. */
   readonly follows?: Call | null | undefined;

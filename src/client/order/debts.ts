@@ -92,6 +92,13 @@ export abstract class Debts extends HeldCalls {
     this.changed();
   }
 
+  /** Whether the write is the late delete, and a later one will replace the value or else leave a debt of its own. */
+  isSuperseded(write: Place): boolean {
+    if (write !== this.payment) return false;
+    const isOpenOverwrite = ({ owesDelete, debt, state }: Place): boolean => owesDelete && !debt && state !== 'ended';
+    return [...this.all(), ...(this.waiting ?? [])].some(isOpenOverwrite);
+  }
+
   keepsPlace(write: Place, error: Error): boolean {
     const { ledger } = this.parts;
     if (write === this.payment && ledger.triesAgain(this, error)) {

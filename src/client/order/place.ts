@@ -68,6 +68,7 @@ export const NO_WRITE = -1;
 /** The started writes of a key (started-writes.ts). */
 export interface WriteList {
   hasIndependentWriteBehind(write: Place): boolean;
+  isSuperseded(write: Place): boolean;
   beginJudging(write: Place): ((hash: number) => void) | undefined;
   validWrapperFor(write: Place): number;
   disturb(): void;
@@ -174,6 +175,10 @@ export class Place implements CallTracker, RequestKind {
 
   get isInTheWay(): boolean {
     return this.writes.hasIndependentWriteBehind(this);
+  }
+
+  get isSuperseded(): boolean {
+    return this.writes.isSuperseded(this);
   }
 
   get isBehindWrite(): boolean {

@@ -60,6 +60,7 @@ export abstract class StartedWrites implements WriteList {
   #isNewlyJudged = false;
 
   abstract hasIndependentWriteBehind(write: Place): boolean;
+  abstract isSuperseded(write: Place): boolean;
   abstract keepsPlace(write: Place, error: Error): boolean;
   /** A write is about to end, and has changed the key's value. */
   protected abstract noteChange(write: Place): void;

@@ -30,7 +30,8 @@ export function chooseLevels(map: ClusterMap, link: NodeLink, calls: readonly Ca
   const copies = isBesideOld ? copiesOf(topology) : undefined;
   const isSole = copies === 'alone' || (isBesideOld && topology?.members.length === 1 && topology.nextRf !== undefined);
   for (const call of calls) {
-    const isQuorum = call.is(Mark.OF_LOCK) ? !isSole : copies === 'enough';
+    // An overwrite at level 0 must not wait for the quorum of a late delete before it.
+    const isQuorum = call.is(Mark.OF_LOCK) ? !isSole : copies === 'enough' && call.tracker?.isSuperseded !== true;
     call.level = isQuorum ? Level.QUORUM : Level.DEFAULT;
     if (call.is(Mark.OF_LOCK) && isSole && call.isWrite) distrustAfter(map.epoch, call);
   }

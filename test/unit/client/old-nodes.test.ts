@@ -2,7 +2,7 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { HengeSessionStore } from '../../../src/adapters/session/index.js';
 import { type ConnectOptions, Henge } from '../../../src/index.js';
-import { Feature, isWrite, META_BYTES, Opcode, RequestFlag, Status } from '../../../src/protocol/index.js';
+import { Feature, Hint, isWrite, META_BYTES, Opcode, RequestFlag, Status } from '../../../src/protocol/index.js';
 import { type Disturbance, ReferenceCluster } from '../../support/client-cluster.js';
 import { PORT } from '../../support/client-server.js';
 
@@ -15,14 +15,16 @@ let store: HengeSessionStore;
 let levels: number[];
 let disturb: Disturbance;
 
-async function start(count: number, old: string, options: ConnectOptions = {}): Promise<void> {
+async function start(count: number, old: string, options: ConnectOptions = {}, features = 0): Promise<void> {
   cluster = await ReferenceCluster.start(count, PORT, { rf: 2 });
   levels = [];
   disturb = () => undefined;
   for (const server of cluster.servers) {
     server.peers = cluster.servers;
+    server.features |= features;
     if (old.includes(server.name)) server.features &= ~Feature.SAFE_WRITES;
     cluster.disturb(server.name, (frame) => {
+      if (frame.opcode === Opcode.CLOCK) return { status: Status.OK, extras: Buffer.alloc(12) };
       if (isWrite(frame.opcode)) levels.push(frame.flags & RequestFlag.LEVEL_MASK);
       return disturb(frame);
     });
@@ -91,6 +93,22 @@ it('a logout that an old leader holds for its replica goes on when that is away'
   await logout;
 
   expect(levels).toEqual([1, 0]);
+});
+
+it.for([
+  ['refuses', { status: Status.NOT_ENOUGH_REPLICAS }],
+  ['defers', { status: Status.NOT_READY, hints: Hint.LACKING }],
+] as const)('a set goes on behind a late delete whose quorum an old leader %s', async ([, refusal]) => {
+  await start(2, 'ab', {}, Feature.REPEATS);
+  disturb = ({ flags, opcode }) => (isWrite(opcode) && (flags & RequestFlag.LEVEL_MASK) !== 0 ? refusal : undefined);
+  const deletes = () => cluster.servers.flatMap(({ seen }) => seen).filter(({ opcode }) => opcode === Opcode.DELETE);
+  await expect(client.set('key', 1, { ack: 'quorum', deadlineMs: 200 })).rejects.toThrow();
+  await vi.waitFor(() => expect(deletes()).not.toEqual([]), { timeout: 30_000 });
+  expect(new Set(levels)).toEqual(new Set([1]));
+
+  await client.set('key', 2, { deadlineMs: 3_000 });
+
+  expect(await client.get('key')).toBe(2);
 });
 
 it.for([
