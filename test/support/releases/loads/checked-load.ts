@@ -28,8 +28,8 @@ function pages(cache: Keyspace): Calls {
   const overwrites = new Overwrites();
   return {
     'get page': async (key) => {
-      const found = await cache.get(`page:${key}`);
-      if (!(await overwrites.explain(key, found))) expectValue(found, PAGE);
+      const read = cache.get(`page:${key}`);
+      if (!(await overwrites.explain(key, read))) expectValue(await read, PAGE);
     },
     'set page': (key) => overwrites.watch(key, cache.set(`page:${key}`, PAGE)),
   };
@@ -51,8 +51,9 @@ function registers(cache: Keyspace): Calls {
   const [progress, overwrites] = [new Progress(), new Overwrites()];
   const reading = (read: 'primary' | 'quorum') => async (key: string) => {
     const { acknowledged } = progress.of(key);
-    const found = await cache.get<number>(`register:${key}`, { read });
-    if (await overwrites.explain(key, found)) return;
+    const result = cache.get<number>(`register:${key}`, { read });
+    if (await overwrites.explain(key, result)) return;
+    const found = await result;
     if (found === undefined) throw wrong('MISS');
     if (found < acknowledged) throw wrong('OLD_VALUE');
   };

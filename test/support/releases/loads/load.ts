@@ -67,25 +67,32 @@ export async function present<T>(call: Promise<T>): Promise<NonNullable<T>> {
   return result;
 }
 
-/** A set that fails leaves no old value, so its key may be a miss from then on. */
+/** A set that fails leaves no old value, so its key may be a miss until a later set has succeeded. */
 export class Overwrites {
-  readonly #failed = new Set<string>();
+  #sets = 0;
+  /** The number of each key's latest set with that outcome. */
+  readonly #failed = new Map<string, number>();
+  readonly #succeeded = new Map<string, number>();
 
   watch<T>(key: string, set: Promise<T>): Promise<T> {
-    set.catch(() => this.#failed.add(key));
+    const number = ++this.#sets;
+    const noteIn = (latest: Map<string, number>) => () => latest.set(key, Math.max(number, latest.get(key) ?? 0));
+    set.then(noteIn(this.#succeeded), noteIn(this.#failed));
     return set;
   }
 
-  /** Whether the key was not found, and a set of it has failed. */
-  async explain(key: string, found: unknown): Promise<boolean> {
+  /** For a read that has just begun: whether it does not find the key, and a failed set is a reason. */
+  async explain(key: string, read: Promise<unknown>): Promise<boolean> {
+    const succeeded = this.#succeeded.get(key) ?? 0;
+    const found = await read;
     if (found !== undefined && found !== false) return false;
     // A read may end just before the failed set that it has waited for.
     await nextTurn();
-    return this.#failed.has(key);
+    return (this.#failed.get(key) ?? 0) > succeeded;
   }
 
-  /** Like `present`, for a read of this key. */
+  /** Like `present`, for a read of this key that has just begun. */
   async present(key: string, read: Promise<unknown>): Promise<void> {
-    if (!(await this.explain(key, await read))) await present(read);
+    if (!(await this.explain(key, read))) await present(read);
   }
 }
