@@ -122,14 +122,8 @@ async function keyvCalls({ build, client, name, keys }: App): Promise<Calls> {
     get: (key) => overwrites.present(key, cache.get(key)),
     getMany: async () => {
       const read = cache.getMany([...keys]);
-      await Promise.all(
-        keys.map((key, at) =>
-          overwrites.present(
-            key,
-            read.then((values) => values[at]),
-          ),
-        ),
-      );
+      const valueAt = async (at: number) => (await read)[at];
+      await Promise.all(keys.map((key, at) => overwrites.present(key, valueAt(at))));
     },
     set: (key, draw) => overwrites.watch(key, present(cache.set(key, 'kept', draw < 0.5 ? HOUR_MS : undefined))),
     'delete and set': (key) => Promise.all([cache.delete(`other:${key}`), present(cache.set(`other:${key}`, 1))]),

@@ -2,7 +2,6 @@
  * An open load: an app that begins calls at a fixed rate, whether or not earlier ones have ended. So a client that
  * spends a round trip on each call of a hot key falls behind, and its calls miss their deadlines.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { ConnectOptions, Henge } from '../../../../src/client/index.js';
 import type { Build } from '../builds.js';
@@ -73,11 +72,14 @@ export class Overwrites {
   /** The number of each key's latest set with that outcome. */
   readonly #failed = new Map<string, number>();
   readonly #succeeded = new Map<string, number>();
+  /** Resolves when all sets of the key have ended. */
+  readonly #ends = new Map<string, Promise<unknown>>();
 
   watch<T>(key: string, set: Promise<T>): Promise<T> {
     const number = ++this.#sets;
     const noteIn = (latest: Map<string, number>) => () => latest.set(key, Math.max(number, latest.get(key) ?? 0));
-    set.then(noteIn(this.#succeeded), noteIn(this.#failed));
+    const [before, end] = [this.#ends.get(key), set.then(noteIn(this.#succeeded), noteIn(this.#failed))];
+    this.#ends.set(key, before?.then(() => end) ?? end);
     return set;
   }
 
@@ -86,8 +88,8 @@ export class Overwrites {
     const succeeded = this.#succeeded.get(key) ?? 0;
     const found = await read;
     if (found !== undefined && found !== false) return false;
-    // A read may end just before the failed set that it has waited for.
-    await nextTurn();
+    // A read may end before the set that it is behind has failed.
+    await this.#ends.get(key);
     return (this.#failed.get(key) ?? 0) > succeeded;
   }
 
