@@ -67,13 +67,32 @@ async function lock(name: string, words: readonly string[], options: LockOptions
   const [program, ...rest] = words;
   if (program === undefined) return withKeyspace(options, (keys) => show(keys, name, options));
   const { ttl, wait = Number.POSITIVE_INFINITY } = options;
+  using cleanUp = new DisposableStack();
   process.exitCode = await withKeyspace(options, (keys) => {
-    const work = (held: HeldLock): Promise<number> =>
-      run(program, rest, held, (ttl ?? defaultLockTtlMs((keys.client as Henge).failoverMs)) * KILL_AFTER_SHARE);
-    return keys.withLock(name, work, { ttl, wait }).catch((error) => {
+    const early = new AbortController();
+    let hasBegun = false;
+    // From here until the client has closed, a signal without a handler could leave the lock held.
+    cleanUp.use(onSignals((signal) => hasBegun || early.abort(signal)));
+    const work = (held: HeldLock): Promise<number> => {
+      hasBegun = true;
+      return run(program, rest, held, (ttl ?? defaultLockTtlMs((keys.client as Henge).failoverMs)) * KILL_AFTER_SHARE);
+    };
+    return keys.withLock(name, work, { ttl, wait, signal: early.signal }).catch((error) => {
+      if (early.signal.aborted) return statusAfter(early.signal.reason);
       throw options.quiet && error.code === 'LOCK_TIMEOUT' ? NOTHING : error;
     });
   });
+}
+
+const statusAfter = (signal: NodeJS.Signals): number => SIGNALLED + constants.signals[signal];
+
+function onSignals(listener: (signal: NodeJS.Signals) => void): Disposable {
+  for (const name of PASSED_ON) process.on(name, listener);
+  return {
+    [Symbol.dispose]() {
+      for (const name of PASSED_ON) process.off(name, listener);
+    },
+  };
 }
 
 /** Commander drops the `--`, and takes every flag before it for one of `henge lock`. */
@@ -109,8 +128,7 @@ async function run(program: string, words: string[], { token, signal }: HeldLock
     // A terminal sends the signals of its keys to the command too.
     if (hasGroup || name === 'SIGTERM') send(name);
   };
-  // The command may run before spawn() returns. A signal without a handler would then end this process alone.
-  for (const name of PASSED_ON) process.on(name, passOn);
+  using _passing = onSignals(passOn);
   const child = spawn(program, words, { stdio: 'inherit', detached: hasGroup, env });
   const target = hasGroup && child.pid !== undefined ? -child.pid : child.pid;
   if (target !== undefined) watchdog?.guard(target);
@@ -135,7 +153,7 @@ async function run(program: string, words: string[], { token, signal }: HeldLock
       while (!signal.aborted && performance.now() < killAt && send(0)) await sleep(CHILDREN_POLL_MS);
       send('SIGKILL');
     }
-    return status ?? SIGNALLED + constants.signals[killedBy];
+    return status ?? statusAfter(killedBy);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     process.stderr.write(
@@ -145,6 +163,5 @@ async function run(program: string, words: string[], { token, signal }: HeldLock
   } finally {
     clearTimeout(killer);
     signal.removeEventListener('abort', end);
-    for (const name of PASSED_ON) process.off(name, passOn);
   }
 }

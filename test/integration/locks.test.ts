@@ -239,6 +239,27 @@ describe('on a single default node', () => {
     expect(await (await connect(node.address)).lockHolder('early')).toBeUndefined();
   });
 
+  test('a signal during the wait or at the grant leaves neither a holder nor a waiter', async () => {
+    const other = await connect(node.address);
+    const start = () => spawn(process.execPath, [MAIN, 'lock', 'grant', '-s', node.address, '--', 'sleep', '100']);
+    const ends = async (child: ReturnType<typeof start>) => {
+      child.kill('SIGTERM');
+      expect(await once(child, 'exit')).toEqual([143, null]);
+    };
+    for (let round = 0; round < 3; round++) {
+      const child = start();
+      while ((await other.lockHolder('grant')) === undefined);
+      await ends(child);
+      expect(await other.lockHolder('grant')).toBeUndefined();
+    }
+
+    await using _held = await other.lock('grant');
+    const waiter = start();
+    await expect.poll(() => other.lockHolder('grant'), LONG_TIMEOUT).toMatchObject({ waiting: 1 });
+    await ends(waiter);
+    expect(await other.lockHolder('grant')).toMatchObject({ waiting: 0 });
+  });
+
   test("after a signal, the lock is kept until the command's children have ended", async () => {
     const other = await connect(node.address);
     // The child ignores SIGTERM, and runs until its standard input ends.
