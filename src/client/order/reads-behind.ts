@@ -64,10 +64,11 @@ function passOf(read: Place, queue: HeldCalls, { readsPass }: Hold, msLeft: numb
   const { deadlineMs, steadySinceMs } = read;
   const { writtenBy, deletedBy } = read.ahead as Ahead;
   const isHalfway = readsPass === 'halfway' && 2 * msLeft <= deadlineMs;
+  const owedMs = queue.due === undefined ? 0 : router.now - queue.due.madeAt;
   const mayPass = (): boolean =>
     readsPass === 'atOnce' ||
     (router.hasLostNode && router.hasDetour(key)) ||
-    ((readsPass === 'ifStalled' || isHalfway) && isStalled(router, key, { steadySinceMs, deadlineMs, msLeft }));
+    ((readsPass === 'ifStalled' || isHalfway) && isStalled(router, key, { steadySinceMs, deadlineMs, msLeft, owedMs }));
   if (isOrdinaryRead(read) && mayPass())
     return queue.due !== undefined || deletedBy >= Math.max(queue.earliest, queue.decidedBy) ? 'miss' : 'pass';
   return isHalfway && writtenBy < queue.uploadsEnd() ? 'pass' : undefined;

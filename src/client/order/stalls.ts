@@ -22,17 +22,23 @@ export interface Wait {
   readonly steadySinceMs: number;
   readonly deadlineMs: number;
   readonly msLeft: number;
+  /** The time since the call of a failed write of the key, whose late delete has not run. */
+  readonly owedMs?: number;
 }
 
 export const stalledMsOf = (router: RequestRouter, key: Key): number =>
   STALLED_MS + STALLED_ROUND_TRIPS * router.roundTripMsOf(key);
 
-export function isStalled(router: RequestRouter, key: Key, { steadySinceMs, deadlineMs, msLeft }: Wait): boolean {
+export function isStalled(router: RequestRouter, key: Key, wait: Wait): boolean {
+  const { steadySinceMs, deadlineMs, msLeft, owedMs = 0 } = wait;
   // An overload may pass, and refusals usually end with a hand-over. So the read waits for those while it has time.
   const isLate = 2 * msLeft <= deadlineMs;
   const isLastTry = msLeft <= Math.max(LAST_TRY_MS, LAST_TRY_SHARE * deadlineMs);
   const isHeldUp = isLate && (router.hasOverloadedNode || hasSilentReplica(router));
-  const hasTrouble = router.hasLostNode || isHeldUp || (isLate && isLastTry && router.hasRefusingNode);
+  // Its key may have waited that long already. Thousands of reads that each wait anew would overload this process.
+  const hasKeyWaited = owedMs > Math.max(deadlineMs / 2, deadlineMs - LAST_TRY_MS);
+  const isRefused = (hasKeyWaited || (isLate && isLastTry)) && router.hasRefusingNode;
+  const hasTrouble = router.hasLostNode || isHeldUp || isRefused;
   const stalledMs = Math.min(stalledMsOf(router, key), deadlineMs / 2);
   return hasTrouble && router.steadyAt(router.now) - steadySinceMs >= stalledMs;
 }
