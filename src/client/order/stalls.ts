@@ -34,7 +34,7 @@ export function isStalled(router: RequestRouter, key: Key, wait: Wait): boolean 
   // An overload may pass, and refusals usually end with a hand-over. So the read waits for those while it has time.
   const isLate = 2 * msLeft <= deadlineMs;
   const isLastTry = msLeft <= Math.max(LAST_TRY_MS, LAST_TRY_SHARE * deadlineMs);
-  const isHeldUp = isLate && (router.hasOverloadedNode || hasSilentReplica(router));
+  const isHeldUp = isLate && (router.hasOverloadedNode || awaitsReplica(router, deadlineMs));
   // Its key may have waited that long already. Thousands of reads that each wait anew would overload this process.
   const hasKeyWaited = owedMs > Math.max(deadlineMs / 2, deadlineMs - LAST_TRY_MS);
   const isRefused = (hasKeyWaited || (isLate && isLastTry)) && router.hasRefusingNode;
@@ -43,6 +43,9 @@ export function isStalled(router: RequestRouter, key: Key, wait: Wait): boolean 
   return hasTrouble && router.steadyAt(router.now) - steadySinceMs >= stalledMs;
 }
 
-/** Only its leader may notice that. A write to a slow node, or with a slow replica, takes long too, but it ends. */
-const hasSilentReplica = (router: RequestRouter): boolean =>
-  router.replicaWaitMs >= STALLED_MS + STALLED_ROUND_TRIPS * router.roundTripMsMax;
+/**
+ * Only its leader may notice that a replica is silent. The round trips of a slow node are no sign of that, unless they
+ * leave the read no time.
+ */
+const awaitsReplica = (router: RequestRouter, deadlineMs: number): boolean =>
+  router.replicaWaitMs >= Math.min(STALLED_MS + STALLED_ROUND_TRIPS * router.roundTripMsMax, deadlineMs / 2);
