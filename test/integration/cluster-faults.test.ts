@@ -155,7 +155,8 @@ describe.skipIf(!isEtcdInstalled)('when etcd is paused for longer than a lease',
     expect(found).toEqual(KEYS.map(current));
     expect(found.filter((value) => value !== undefined)).not.toEqual([]);
     etcd.resume();
-    await load.goesOn(KEYS.length);
+    do await load.goesOn(KEYS.length);
+    while (load.failed.size > 0);
     await load.stop();
     expect(await load.lost()).toEqual([]);
   });

@@ -14,7 +14,7 @@ const pause = (forMs: number): Promise<void> => new Promise((resolve) => setTime
 
 export class SteadyLoad {
   readonly acknowledged = new Map<string, number>();
-  /** A write of each of these has failed. */
+  /** The last write of each of these has failed. */
   readonly failed = new Set<string>();
   acknowledgements = 0;
   failures = 0;
@@ -70,6 +70,7 @@ export class SteadyLoad {
     try {
       await this.#client.set(key, value, { ack: this.#ack });
       this.acknowledged.set(key, value);
+      this.failed.delete(key);
       this.acknowledgements++;
       await pause(PAUSE_MS);
     } catch (error) {
