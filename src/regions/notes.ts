@@ -122,6 +122,11 @@ export class Notes implements Watcher {
     };
   }
 
+  /** False if the loss notes are deleted by now: during a hand-over, another relay may have acted on them. */
+  async hasOpenLoss({ keys }: Taken): Promise<boolean> {
+    return (await Promise.all(keys.filter(isLossNote).map((key) => this.#mayExist(key)))).includes(true);
+  }
+
   happened(kind: number, key: Buffer): void {
     if (kind !== EventKind.WRITTEN) return;
     if (this.#knownBytes < KNOWN_BYTES_MAX) this.#add(key);
@@ -158,9 +163,13 @@ export class Notes implements Watcher {
    * each walk. Skipping is safe only for these notes, since a leader that may have lost one writes another (rule 42).
    */
   async #addUnlessDeleted(key: Buffer): Promise<void> {
+    if (await this.#mayExist(key)) this.#add(key);
+  }
+
+  #mayExist(key: Buffer): Promise<boolean> {
     const read = this.cache.getEntry(key, { read: 'quorum', deadlineMs: DEADLINE_MS, uncounted: true });
     // A failed read proves nothing.
-    if (await read.then(Boolean, () => true)) this.#add(key);
+    return read.then(Boolean, () => true);
   }
 
   #forget(key: Buffer): void {

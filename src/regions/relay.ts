@@ -128,7 +128,8 @@ export class Relay {
     // Notes prove a follower of which this relay may not have heard.
     if (followersOf(this.record).length + taken.keys.length > 0) await this.#append(taken);
     // Replayed deletes may be among the lost writes.
-    if (taken.hasLoss) await allEnded(this.#running.map((following) => following.clear(OWN_LOSS)));
+    if (taken.hasLoss && (await this.#notes.hasOpenLoss(taken)))
+      await allEnded(this.#running.map((following) => following.clear(OWN_LOSS)));
     this.#taken = undefined;
     deleteNotes();
     if (this.#notes.hasMore && taken.records.length >= BATCH_BYTES / 4) return;
