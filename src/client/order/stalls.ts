@@ -34,18 +34,20 @@ export function isStalled(router: RequestRouter, key: Key, wait: Wait): boolean 
   // An overload may pass, and refusals usually end with a hand-over. So the read waits for those while it has time.
   const isLate = 2 * msLeft <= deadlineMs;
   const isLastTry = msLeft <= Math.max(LAST_TRY_MS, LAST_TRY_SHARE * deadlineMs);
-  const isHeldUp = isLate && (router.hasOverloadedNode || awaitsReplica(router, deadlineMs));
+  const stalledMs = stalledMsOf(router, key);
+  const isHeldUp = isLate && (router.hasOverloadedNode || awaitsReplica(router, stalledMs, deadlineMs));
   // Its key may have waited that long already. Thousands of reads that each wait anew would overload this process.
   const hasKeyWaited = owedMs > Math.max(deadlineMs / 2, deadlineMs - LAST_TRY_MS);
   const isRefused = (hasKeyWaited || (isLate && isLastTry)) && router.hasRefusingNode;
   const hasTrouble = router.hasLostNode || isHeldUp || isRefused;
-  const stalledMs = Math.min(stalledMsOf(router, key), deadlineMs / 2);
-  return hasTrouble && router.steadyAt(router.now) - steadySinceMs >= stalledMs;
+  return hasTrouble && router.steadyAt(router.now) - steadySinceMs >= Math.min(stalledMs, deadlineMs / 2);
 }
 
 /**
- * Only its leader may notice that a replica is silent. The round trips of a slow node are no sign of that, unless they
- * leave the read no time.
+ * Only its leader may notice that a replica is silent. The round trips of another, slower node are no sign of that,
+ * unless they leave the read no time.
  */
-const awaitsReplica = (router: RequestRouter, deadlineMs: number): boolean =>
-  router.replicaWaitMs >= Math.min(STALLED_MS + STALLED_ROUND_TRIPS * router.roundTripMsMax, deadlineMs / 2);
+function awaitsReplica(router: RequestRouter, stalledMs: number, deadlineMs: number): boolean {
+  const slowestMs = STALLED_MS + STALLED_ROUND_TRIPS * router.roundTripMsMax;
+  return router.replicaWaitMs >= Math.max(stalledMs, Math.min(slowestMs, deadlineMs / 2));
+}
